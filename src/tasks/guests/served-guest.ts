@@ -80,6 +80,11 @@ const CLOSE_AFTER = 500
  * The slots of a misbehaving guest stay taken for this long, which limits how fast it can rejoin.
  */
 const PENALTY = 5000
+/**
+ * After a guest is lost or has misbehaved, its runs have this long to write their outcomes. A batch
+ * would otherwise return to the queue whole, with the item that was the cause.
+ */
+const OUTCOMES_WITHIN = 10_000
 
 /** Clamps an untrusted value to a number from 0 to `most`. */
 const inRange = (value: unknown, most: number): number => Math.min(most, Math.max(0, Number(value) || 0))
@@ -142,7 +147,7 @@ export class ServedGuest implements Executor {
    * Disconnects the guest and returns its tasks to the queue. Resolves when its worker has closed.
    * Idempotent.
    */
-  async drop(reason: string, ends?: 'revoked' | 'expired', penalty = 0): Promise<void> {
+  async drop(reason: string, ends?: 'revoked' | 'expired', penalty = 0, grace = 0): Promise<void> {
     const { clock, free, changed } = this.#parts
     if (this.info.ended === null) {
       this.info.ended = reason.slice(0, 200)
@@ -161,7 +166,7 @@ export class ServedGuest implements Executor {
       changed()
     }
     // If closing fails, the worker's ephemeral znode is deleted when the session ends.
-    await (await this.#worker)?.close({ timeout: 0 }).catch(swallow())
+    await (await this.#worker)?.close({ timeout: grace }).catch(swallow())
   }
 
   get identity(): Executor['identity'] {
@@ -206,7 +211,7 @@ export class ServedGuest implements Executor {
   #lose(reason: string, penalty = 0): void {
     const error = new GuestLostError(`its guest was lost: ${reason}`)
     for (const tag of [...this.#sent.all.keys()]) this.#take(tag).reject(error)
-    void this.drop(reason, undefined, penalty)
+    void this.drop(reason, undefined, penalty, OUTCOMES_WITHIN)
   }
 
   #timedOut(): void {
@@ -217,7 +222,7 @@ export class ServedGuest implements Executor {
   }
 
   #punish(reason: string): void {
-    void this.drop(reason, undefined, PENALTY)
+    void this.drop(reason, undefined, PENALTY, OUTCOMES_WITHIN)
   }
 
   /**

@@ -58,6 +58,12 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     ),
   ),
   tested(
+    'dropped-batch-returns-whole',
+    'the worker of a dropped guest closes before its batch is split',
+    'tasks/batch-runs',
+    edit('guests/served-guest', 'timeout: grace', 'timeout: 0'),
+  ),
+  tested(
     'timeout-hits-first-item',
     'a Web Worker does not report when the next item begins',
     'tasks/batches-differential',

@@ -1,6 +1,7 @@
 // The rules of batches that a comparison of outcomes cannot show.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
+import type { GuestResult } from '../../../src/tasks/guests/guest-types.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import type { AnyTasks, TaskContext } from '../../../src/tasks/task-types.ts'
 import { isPrefetched } from '../../../src/tasks/transitions.ts'
@@ -78,6 +79,18 @@ test('an item whose operations cannot leave its Web Worker has no result', async
   const job = await tabs.until(here.queue.map('work', numbers(50)))
   await tabs.pass(2000)
   expect(await tabs.until(job.progress())).toMatchObject({ done: 49, failed: 1 })
+})
+
+test.each([
+  ['is refused', { check: ({ input }: GuestResult) => input !== 43 }],
+  ['is too large', { resultBytesMax: 5000 }],
+])('if a result of a guest %s, the earlier results of its batch are kept', async (_, terms) => {
+  tabs.lag = () => 50
+  const work = (n: number) => after(10)(n).then(() => new Blob([new Uint8Array(n === 43 ? 9000 : 1)]))
+  await tabs.work('guest', () => ({ work }), terms)
+  const job = await tabs.until(here.queue.map('work', numbers(44), { timeout: 5000 }))
+  await tabs.pass(40_000)
+  expect(await tabs.until(job.progress())).toMatchObject({ done: 43, open: 1 })
 })
 
 test('the items of a batch whose worker freezes do not wait for the backoff', async () => {

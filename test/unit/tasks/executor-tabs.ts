@@ -41,7 +41,7 @@ function webWorker(clock: Clock, handlers: Handlers<AnyTasks>): Worker {
   return Object.assign(outside, { postMessage: postTo(inside), terminate }) as unknown as Worker
 }
 
-interface Terms extends Pick<WorkerOptions, 'renewAfter'>, Pick<ServeGuestsOptions, 'resultBytesMax'> {
+interface Terms extends Pick<WorkerOptions, 'renewAfter'>, Pick<ServeGuestsOptions, 'resultBytesMax' | 'check'> {
   readonly slots?: number
   readonly linkTimeout?: number
   readonly release?: Release | undefined
@@ -51,7 +51,14 @@ interface Terms extends Pick<WorkerOptions, 'renewAfter'>, Pick<ServeGuestsOptio
 export class ExecutorTabs extends FileQueueTabs {
   /** Opens a page with a worker. `handlers` is called once for each thread. */
   async work(place: Place, handlers: () => Handlers<AnyTasks>, terms: Terms = {}): Promise<void> {
-    const { slots = 1, renewAfter = 1e6, resultBytesMax = 1e7, linkTimeout = 300_000, release } = terms
+    const {
+      slots = 1,
+      renewAfter = 1e6,
+      resultBytesMax = 1e7,
+      linkTimeout = 300_000,
+      check = () => true,
+      release,
+    } = terms
     const { tab, queue } = await this.page({}, this.browser, release)
     const { clock } = tab
     const module = (): Worker => webWorker(clock, handlers())
@@ -62,7 +69,7 @@ export class ExecutorTabs extends FileQueueTabs {
     const network: GuestNetwork = { ensemble: 'e', listen: ({ id }, accept) => void listeners.set(id, accept) }
     const context = { ...tab, files: tab.host, guestNetwork: async () => network }
     const link = await this.until(createLink(context, { queue: 'q', tasks: executor.names, timeout: linkTimeout }, 'e'))
-    await this.until(new (release?.TaskQueue ?? TaskQueue)(context, 'q').serveGuests({ resultBytesMax }))
+    await this.until(new (release?.TaskQueue ?? TaskQueue)(context, 'q').serveGuests({ resultBytesMax, check }))
     const [near, far] = memoryPipe()
     listeners.get(link.id)?.(far)
     const ignore = (): void => undefined
