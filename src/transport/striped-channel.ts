@@ -213,7 +213,7 @@ export class StripedChannel implements ByteChannel {
     round.backlogged += Number(isBacklogged)
     if (round.ms >= ROUND_MS && round.acks >= ROUND_ACKS) {
       const from = this.#sent - this.bufferedBytes
-      this.#tell({ bytes: from - round.from, ms: round.ms, isBacklogged: 2 * round.backlogged > round.acks })
+      this.#tell({ bytes: from - round.from, ms: round.ms, isBacklogged: 2 * round.backlogged >= round.acks })
       this.#round = { from, ms: 0, acks: 0, backlogged: 0 }
     }
     this.ondrain?.(end)
