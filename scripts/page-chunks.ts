@@ -4,7 +4,7 @@ import { basename, join } from 'node:path'
 import type { Plugin } from 'rolldown'
 
 /** The queue's chunk, and those that are never loaded without it. */
-const WITH_QUEUE = ['queue-chunk', 'page-dispatcher', 'schedule-times']
+const WITH_QUEUE = ['queue-chunk', 'add-job', 'page-dispatcher', 'schedule-times']
 /** Several lazy chunks need each of these, and they are too small for a file each. */
 const TINY = /base\/witness-id|member\/changes-database/
 
@@ -67,9 +67,7 @@ export function pageChunks(
     if (users.includes('keeper')) return 'keeper'
     if (users.includes('startup-chunk') || TINY.test(id)) return 'startup-chunk'
     if (!users.includes('queue-chunk')) return null
-    const others = users.filter((user) => !WITH_QUEUE.includes(user))
-    if (others.length === 0) return 'queue-chunk'
-    return others.every((user) => user === 'guests-chunk') ? 'worker-pool' : 'small-parts'
+    return users.every((user) => WITH_QUEUE.includes(user)) ? 'queue-chunk' : 'small-parts'
   }
   return { plugin, fileOf }
 }

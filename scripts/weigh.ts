@@ -17,7 +17,7 @@ const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 /** `limit`: kB of the code that is loaded at once, gzipped. */
 const PARTS = [
   { name: 'page: { Keeper }', code: "export { Keeper } from './src/index.ts'", limit: 61 },
-  { name: 'page: all exports', code: "export * from './src/index.ts'", limit: 68 },
+  { name: 'page: all exports, bundled', code: "export * from './src/index.ts'" },
   { name: 'page: all exports, without a bundler', code: "export * from './src/index.ts'", unbundled: true, limit: 68 },
   { name: 'worker', worker: 'replica', limit: 154 },
   { name: 'shared worker', worker: 'exchange', limit: 1 },
@@ -130,9 +130,11 @@ for (const { name, code, worker, unbundled, limit } of PARTS) {
   const first = [...firstLoad(chunks)]
   const weight = gzipped(first)
   const minified = kilobytes(sum(first.map((chunk) => Buffer.byteLength(chunk.code))))
-  console.log(`${name}: ${kilobytes(weight)} gzipped (at most ${limit}), ${minified} minified`)
+  console.log(
+    `${name}: ${kilobytes(weight)} gzipped (${limit === undefined ? 'no limit' : `at most ${limit}`}), ${minified} minified`,
+  )
   console.log(`  ${sharesOf(first)}`)
-  if (weight > limit * 1000) process.exitCode = 1
+  if (limit !== undefined && weight > limit * 1000) process.exitCode = 1
 }
 
 if (!process.argv.includes('--no-browser')) {

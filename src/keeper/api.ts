@@ -430,7 +430,9 @@ export interface KeeperOpenOptions {
    * other feature loads on first use, which fails with `UpdateNeeded` if the page is offline or the
    * site has been redeployed by then.
    *
-   * - `queues`: tasks, jobs and their files.
+   * - `queues`: tasks, their files, and handlers that run in the page.
+   * - `jobs`: queues, and `queue.map`.
+   * - `webWorkers`: queues, and handlers that run in Web Workers.
    * - `schedules`: queues, and `queue.schedule`.
    * - `channels`: channels, and the remote calls of services.
    * - `leases`: `keeper.leases`.
@@ -439,5 +441,5 @@ export interface KeeperOpenOptions {
    *
    * @defaultValue All features, once the keeper is open and the page is idle.
    */
-  readonly preload?: readonly ('queues' | 'schedules' | 'channels' | 'leases' | 'admin')[]
+  readonly preload?: readonly ('queues' | 'jobs' | 'webWorkers' | 'schedules' | 'channels' | 'leases' | 'admin')[]
 }

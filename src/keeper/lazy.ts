@@ -53,5 +53,7 @@ export const queueChunks = ({
 
 export const QUEUE_EXTRAS: QueueExtras = {
   schedules: () => loadChunk('schedules', import('../tasks/records/schedule-times.ts')),
+  jobs: () => loadChunk('jobs', import('../tasks/jobs/add-job.ts')),
+  webWorkers: () => loadChunk('Web Workers', import('../tasks/worker/worker-pool.ts')),
   guests: guestsChunk,
 }

@@ -6,6 +6,8 @@ type Feature = NonNullable<KeeperOpenOptions['preload']>[number]
 
 const LOADERS: Readonly<Record<Feature, (options: KeeperOpenOptions) => Promise<unknown>>> = {
   queues: queueChunks,
+  jobs: (options) => Promise.all([queueChunks(options), QUEUE_EXTRAS.jobs()]),
+  webWorkers: (options) => Promise.all([queueChunks(options), QUEUE_EXTRAS.webWorkers()]),
   schedules: (options) => Promise.all([queueChunks(options), QUEUE_EXTRAS.schedules()]),
   channels: () => import('./channels/channels-chunk.ts'),
   leases: leasesChunk,

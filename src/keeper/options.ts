@@ -16,7 +16,7 @@ export const DEVICE_LENGTH_MAX = 64
 /** In milliseconds. */
 const DAY = 86_400_000
 /** What the option `preload` can name. */
-export const FEATURES = ['queues', 'schedules', 'channels', 'leases', 'admin'] as const
+export const FEATURES = ['queues', 'jobs', 'webWorkers', 'schedules', 'channels', 'leases', 'admin'] as const
 
 type Defaulted = 'sessionTimeout' | 'voters' | 'create' | 'handoverAfterHidden'
 /** Validated options with their defaults, plus internal options that only the library sets. */

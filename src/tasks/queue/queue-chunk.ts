@@ -3,7 +3,7 @@ import type { TaskMap } from '../task-types.ts'
 import { TaskQueue, type TaskQueueOptions } from './task-queue.ts'
 
 // The entry point of the queue's code, which a page loads with a dynamic `import()` on first use.
-// Only schedules and guests need further code (extras.ts).
+// Its optional parts are further chunks (extras.ts).
 
 export const openQueue = <M extends TaskMap<M>>(
   context: QueueContext,

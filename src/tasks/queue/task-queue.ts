@@ -44,7 +44,6 @@ import type { Executor } from '../worker/executor.ts'
 import { PageExecutor } from '../worker/page-executor.ts'
 import type { HandlerModule } from '../worker/pool-worker.ts'
 import { openedUnlessAborted, TaskWorker } from '../worker/task-worker.ts'
-import { WorkerPool } from '../worker/worker-pool.ts'
 import { type Batch, batchOf, dependenciesOf, sortByDependencies } from './batch.ts'
 import { QueueCapacity } from './capacity.ts'
 import { copyOptions, copyTask } from './copy-options.ts'
@@ -470,6 +469,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     }
     const limits = { renewAfter: limitOf('renewAfter'), loadTimeout: limitOf('loadTimeout') }
     if (!isModule) return this.#offer(new PageExecutor(handlers, this.#context.clock), options)
+    const { WorkerPool } = await unlessAborted(extrasOf(this.#context).webWorkers(), signal)
     const pool = await WorkerPool.open(handlers, this.#context.clock, signal, limits)
     try {
       return await this.#offer(pool, options)

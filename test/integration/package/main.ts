@@ -44,7 +44,7 @@ const say = (line: string) => console.log(`package: ${line}`)
 const kib = (bytes: number) => `${Math.round(bytes / 1024)} KiB`
 
 /** Without the documents: there is one for each decision. */
-const MOST_FILES = 130
+const MOST_FILES = 140
 const NEEDED = ['lib/index.js', 'lib/index.d.ts', 'lib/worker.js', 'lib/node.js', 'lib/cli.js', 'LICENSE', 'README.md']
 
 async function pack(into: string): Promise<string> {

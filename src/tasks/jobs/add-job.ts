@@ -1,0 +1,82 @@
+// Stores a job that start-job.ts has planned. This is a lazy chunk, which only `queue.map` needs.
+
+import { swallow } from '../../base/debug.ts'
+import { KeeperError } from '../../base/errors.ts'
+import { unlessAborted } from '../../client/abort.ts'
+import { acrossSessions } from '../../recipes/across-sessions.ts'
+import { untilTrue, type Watch } from '../../recipes/node-change.ts'
+import { dataOrNull } from '../../recipes/nodes.ts'
+import { registerAdding } from '../queue/adding-jobs.ts'
+import type { QueueContext } from '../queue-context.ts'
+import { StoredJob } from './job.ts'
+import { finishEnding } from './job-ending.ts'
+import { type JobKey, readHead } from './job-nodes.ts'
+import { writerPath } from './job-records.ts'
+import { JobTracker } from './job-tracker.ts'
+import type { Job } from './job-types.ts'
+import { JobWriter, type WriterParts, write } from './job-writer.ts'
+import type { NewJob } from './start-job.ts'
+import { WriterLock } from './writer-lock.ts'
+
+/** Resolves when the job's head is stored, and continues to add its inputs in the background. */
+export async function addJob<Out>(parts: WriterParts, name: string, plan: NewJob): Promise<Job<Out>> {
+  const { context, paths } = parts
+  const { id, signal } = plan
+  const lockIn = (session: QueueContext): WriterLock =>
+    new WriterLock(session, writerPath(paths.name, id), plan.inputs.size !== null)
+  const open = async (session: QueueContext): Promise<[JobKey, WriterLock]> => {
+    const lock = lockIn(session)
+    try {
+      return [await openJob({ ...parts, context: session }, plan, lock), lock]
+    } catch (error) {
+      await unlessAborted(lock.release(), signal)
+      throw error
+    }
+  }
+  const [key, firstLock] = await acrossSessions(context, open, signal)
+  const add = async (session: QueueContext): Promise<void> => {
+    const lock = session.client === firstLock.client ? firstLock : lockIn(session)
+    try {
+      if (!(await lock.tryAcquire(signal))) plan.inputs.phase = 'standby'
+      await lock.acquire(signal)
+      plan.inputs.phase = 'adding'
+      await new JobWriter({ ...parts, context: session }, key, plan).run()
+    } finally {
+      await lock.release()
+    }
+  }
+  const added = acrossSessions(context, add, signal).finally(() => plan.inputs.close())
+  registerAdding(context, { queue: paths.name, id, inputs: plan.inputs, ended: added.catch(swallow()) })
+  return new StoredJob(context, paths, key, name, added)
+}
+
+/**
+ * Writes the job's head, or waits until the holder of the lock has written it. Rejects with
+ * NodeExists if the id belongs to a job with another name, or with another collection of inputs.
+ */
+async function openJob(parts: WriterParts, plan: NewJob, lock: WriterLock): Promise<JobKey> {
+  const { context, paths } = parts
+  const { client } = context
+  const { id, inputs, head, signal } = plan
+  const isWrittenOrFree = async (watch: Watch): Promise<boolean> =>
+    (await client.exists(paths.record(id), { watch })) !== null ||
+    (await dataOrNull(client, lock.path, { watch })) === null
+  for (;;) {
+    if (await lock.tryAcquire(signal)) await write(parts, { id, record: head }, plan.shared, signal)
+    else await untilTrue(client, isWrittenOrFree, signal)
+    const stored = await readHead(client, paths, id)
+    // The holder has stopped without writing the head, or an earlier job is still being ended.
+    if (stored === null || stored.head.ending !== undefined) {
+      await unlessAborted(finishEnding(client, paths, id), signal)
+      continue
+    }
+    if (stored.head.name !== plan.single.name) {
+      throw new KeeperError('NodeExists', `the job ${id} has tasks of another name`, { path: 'id' })
+    }
+    const key = { job: id, prefix: stored.prefix }
+    if (inputs.size !== null && stored.record.nonce !== head.nonce) {
+      await inputs.compare(await new JobTracker(context, paths, key).read(), signal)
+    }
+    return key
+  }
+}
