@@ -167,7 +167,7 @@ const errorsOfPage: Plugin = {
 /** What the page's modules have, and the entry points of BESIDE import from there. */
 const SHARED_WITH_PAGE: Readonly<Record<string, string>> = {
   '../index.ts': './index.js',
-  '../tasks/queue/queue-chunk.ts': './queue-chunk.js',
+  '../tasks/queue-chunk.ts': './queue-chunk.js',
   '../keeper/channels/channels-chunk.ts': './channels-chunk.js',
   '../tasks/jobs/add-job.ts': './add-job.js',
   '../tasks/worker/worker-pool.ts': './worker-pool.js',

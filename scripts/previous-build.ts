@@ -94,7 +94,7 @@ try {
       'files/port',
       'tasks/dispatcher/dispatcher',
       'tasks/dispatcher/watch-queues',
-      'tasks/queue/task-queue',
+      existsSync(join(source, 'src/tasks/task-queue.ts')) ? 'tasks/task-queue' : 'tasks/queue/task-queue',
       'tasks/worker/unfit-error',
     ]
     writeFileSync(join(source, 'tasks.ts'), parts.map((part) => `export * from './src/${part}.ts'\n`).join(''))

@@ -95,7 +95,7 @@ export type {
   JobResult,
   MapOptions,
   ResultsOptions,
-} from './tasks/jobs/job-types.ts'
+} from './tasks/job-types.ts'
 export type { Labels } from './tasks/names.ts'
 export type { Batch, BatchProgress } from './tasks/queue/batch.ts'
 export type { DeadLetter } from './tasks/queue/queue-admin.ts'
@@ -104,7 +104,6 @@ export type { QueueEvent } from './tasks/queue/queue-events.ts'
 export type { ScheduleInfo } from './tasks/queue/schedules.ts'
 export type { SchemaIssue, SchemaResult, StandardSchema, TaskSchemas } from './tasks/queue/schemas.ts'
 export type { TaskQuery } from './tasks/queue/task-query.ts'
-export type { TaskQueue, TaskQueueOptions } from './tasks/queue/task-queue.ts'
 export type { ConfigChange, GroupLimits, QueueConfig, Rate } from './tasks/records/queue-config.ts'
 export type { BackoffOptions, RetryOptions } from './tasks/records/retry-policy.ts'
 export type { MissedTimes, OverlapRule, ScheduleTimes } from './tasks/records/schedule.ts'
@@ -121,6 +120,7 @@ export {
   TaskError,
   TaskFailedError,
 } from './tasks/task-error.ts'
+export type { TaskQueue, TaskQueueOptions } from './tasks/task-queue.ts'
 export type {
   AddOptions,
   AnyTasks,

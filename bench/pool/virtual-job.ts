@@ -1,4 +1,4 @@
-import { TaskQueue } from '../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../src/tasks/task-queue.ts'
 import type { TaskContext, TaskType } from '../../src/tasks/task-types.ts'
 import type { Device } from './device.ts'
 import { addGuests } from './virtual-guests.ts'

@@ -41,12 +41,12 @@ export const leasesChunk = (): Promise<typeof import('../recipes/lease.ts')> =>
 export const queueChunks = ({
   server,
 }: Pick<KeeperOpenOptions, 'server'>): Promise<
-  [typeof import('../tasks/queue/queue-chunk.ts'), typeof import('../tasks/dispatcher/page-dispatcher.ts') | null]
+  [typeof import('../tasks/queue-chunk.ts'), typeof import('../tasks/dispatcher/page-dispatcher.ts') | null]
 > =>
   loadChunk(
     'queues',
     Promise.all([
-      import('../tasks/queue/queue-chunk.ts'),
+      import('../tasks/queue-chunk.ts'),
       server === undefined ? null : import('../tasks/dispatcher/page-dispatcher.ts'),
     ]),
   )

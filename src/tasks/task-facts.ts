@@ -3,10 +3,10 @@
 // attempt to one worker. The record's state is `wait` until the task has ended, even while it runs.
 import type { Zxid } from '../base/zxid.ts'
 import type { Stat } from '../client/api.ts'
-import { rangeOf } from './jobs/job-records.ts'
 import type { Labels } from './names.ts'
 import { callOf } from './records/call-order.ts'
 import { hasFilesLabel } from './records/capabilities.ts'
+import { rangeOf } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
 

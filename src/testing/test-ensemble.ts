@@ -87,7 +87,7 @@ export class TestEnsemble {
     // not wait for modules to load. They load sequentially, because Jest fails on concurrent
     // imports that share a module.
     const load = async (): Promise<void> => {
-      await import('../tasks/queue/queue-chunk.ts')
+      await import('../tasks/queue-chunk.ts')
       await import('../keeper/channels/channels-chunk.ts')
       await import('../recipes/lease.ts')
     }

@@ -6,12 +6,6 @@ import { QueueFacts } from '../queue/task-report.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { hasFilesLabel, hasPacksLabel } from '../records/capabilities.ts'
-import type { TaskRecord } from '../records/task-record.ts'
-import { partsOf } from '../values/files.ts'
-import { decodeItem, type EncodedItem, isFileKind, itemOf, RESULTS_METADATA_BYTES } from '../values/item.ts'
-import { jsonToOutgoing, type OutgoingValue, packToOutgoing, toOutgoing } from '../values/outgoing.ts'
-import { Pack } from '../values/pack.ts'
-import { hasFiles, isJsonText } from '../values/value.ts'
 import {
   type ItemRange,
   type ItemText,
@@ -20,7 +14,13 @@ import {
   recordOfItems,
   recordOfRange,
   singleOf,
-} from './job-records.ts'
+} from '../records/job-records.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import { partsOf } from '../values/files.ts'
+import { decodeItem, type EncodedItem, isFileKind, itemOf, RESULTS_METADATA_BYTES } from '../values/item.ts'
+import { jsonToOutgoing, type OutgoingValue, packToOutgoing, toOutgoing } from '../values/outgoing.ts'
+import { Pack } from '../values/pack.ts'
+import { hasFiles, isJsonText } from '../values/value.ts'
 
 /** Returns the inputs of a batch. `input` is the decoded value of its task. */
 export const inputsOf = ({ first, count }: ItemRange, input: unknown): readonly EncodedItem[] =>

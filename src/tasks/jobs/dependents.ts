@@ -3,17 +3,17 @@
 
 import { hasCode } from '../../base/errors.ts'
 import { type NodeData, readNodes } from '../../recipes/nodes.ts'
+import type { JobProgress } from '../job-types.ts'
 import { readNode } from '../nodes.ts'
 import { QueuedTask } from '../queue/task-handle.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { hasRevisionLabel } from '../records/capabilities.ts'
+import { DELETED, headOf, idOfRange, JOB_OPEN, parseRange } from '../records/job-records.ts'
 import { readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
 import { JobIncompleteError, TaskCancelledError, TaskError } from '../task-error.ts'
 import { StoredJob } from './job.ts'
 import { type JobKey, taskIds } from './job-nodes.ts'
-import { DELETED, headOf, idOfRange, JOB_OPEN, parseRange } from './job-records.ts'
-import type { JobProgress } from './job-types.ts'
 
 const isBeingDeleted = (node: NodeData | null): boolean => headOf(readRecord(node?.data ?? null))?.ending === 'delete'
 

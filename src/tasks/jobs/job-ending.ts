@@ -6,10 +6,10 @@ import { sleep } from '../../recipes/deadline.ts'
 import { childrenOf, readNodes } from '../../recipes/nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { headOf } from '../records/job-records.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { cancelledByHand } from '../transitions.ts'
 import { commit, readHead, type StoredHead, taskIds, writeHead } from './job-nodes.ts'
-import { headOf } from './job-records.ts'
 
 /** How many tasks are cancelled, deleted or retried concurrently. */
 export const CHANGED_TOGETHER = 256

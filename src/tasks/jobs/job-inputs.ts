@@ -2,9 +2,9 @@ import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { listInputs } from '../queue/copy-options.ts'
+import { digestIn } from '../records/job-records.ts'
 import { type EncodedItem, encodeItem } from '../values/item.ts'
 import { digestOf, mix } from './input-digest.ts'
-import { digestIn } from './job-records.ts'
 import type { JobTracker } from './job-tracker.ts'
 
 export type Inputs = Iterable<unknown> | AsyncIterable<unknown>

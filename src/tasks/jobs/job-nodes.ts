@@ -5,8 +5,8 @@ import { childrenOf } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { headOf, type ItemRange, type JobHead, prefixOf } from '../records/job-records.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
-import { headOf, type ItemRange, type JobHead, prefixOf } from './job-records.ts'
 
 /** Identifies a job: its id, and the prefix of its tasks' ids. */
 export type JobKey = Pick<ItemRange, 'job' | 'prefix'>

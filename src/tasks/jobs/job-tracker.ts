@@ -4,14 +4,14 @@ import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { type NodeData, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
+import type { DeviceProgress, JobProgress } from '../job-types.ts'
 import { hasWriter, untilNoWriter } from '../queue/adding-jobs.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { doneByOf, type ItemRange, type JobHead, ownItems, parseRange } from '../records/job-records.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { NO_VALUE } from '../values/value.ts'
 import { type JobKey, liveHead, taskIds } from './job-nodes.ts'
-import { doneByOf, type ItemRange, type JobHead, ownItems, parseRange } from './job-records.ts'
-import type { DeviceProgress, JobProgress } from './job-types.ts'
 
 export interface JobTask {
   readonly id: string

@@ -9,7 +9,7 @@ import { ensureNode } from '../../recipes/nodes.ts'
 import { settleOutcome, untilAnswered } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
-import { SIZED, WRITERS } from './job-records.ts'
+import { SIZED, WRITERS } from '../records/job-records.ts'
 
 /**
  * The lock that lets one `map` call at a time add a job's inputs. It belongs to one session. A call

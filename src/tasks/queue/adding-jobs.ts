@@ -4,10 +4,10 @@ import { EMPTY, fromUtf8 } from '../../base/bytes.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { untilTrue } from '../../recipes/node-change.ts'
 import { childrenOf, dataOrNull } from '../../recipes/nodes.ts'
-import { SIZED, WRITERS, writerPath } from '../jobs/job-records.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { SIZED, WRITERS, writerPath } from '../records/job-records.ts'
 
 export interface AddingJob {
   readonly queue: string

@@ -1,9 +1,9 @@
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { checkInteger, checkTaskName } from '../names.ts'
+import type { TaskQueueOptions } from '../task-queue.ts'
 import type { ValueLimit } from '../values/outgoing.ts'
 import type { StandardSchema } from './schemas.ts'
-import type { TaskQueueOptions } from './task-queue.ts'
 
 // Validates the options of `keeper.queue`. This file is in the main bundle, so that the call can
 // throw synchronously. The rest of the queue is loaded when a page first uses one.

@@ -1,7 +1,7 @@
 import { hasCode } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
-import type { ItemResult } from '../jobs/job-types.ts'
+import type { ItemResult } from '../job-types.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import type { DoneBy, TaskRecord } from '../records/task-record.ts'

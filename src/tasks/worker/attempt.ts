@@ -1,7 +1,7 @@
 import type { Op } from '../../client/api.ts'
 import { inputOf } from '../jobs/batch-values.ts'
 import { checkJobs, resultsOfAfter } from '../jobs/dependents.ts'
-import { type ItemRange, JOB_OPEN, rangeOf } from '../jobs/job-records.ts'
+import { type ItemRange, JOB_OPEN, rangeOf } from '../records/job-records.ts'
 import { cancelledByHand, endedRecord, postponedRecord, unstartedRecord } from '../transitions.ts'
 import { toOutgoing } from '../values/outgoing.ts'
 import { UnfetchedValue } from '../values/value.ts'

@@ -1,7 +1,7 @@
 // What a task and a batch have in common: the description of their run, and its successful end.
 import type { Zxid } from '../../base/zxid.ts'
 import type { Op } from '../../client/api.ts'
-import { rangeOf } from '../jobs/job-records.ts'
+import { rangeOf } from '../records/job-records.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { doneRecord } from '../transitions.ts'
 import type { OutgoingValue, ValueLimit } from '../values/outgoing.ts'

@@ -1,11 +1,11 @@
 import { swallow } from '../../base/debug.ts'
 import { warnOnce } from '../../client/known-options.ts'
-import { headOf } from '../jobs/job-records.ts'
 import { readNode } from '../nodes.ts'
 import { QueueFacts } from '../queue/task-report.ts'
 import { awaitedPaths } from '../queue/wait-for-end.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { headOf } from '../records/job-records.ts'
 import { readRecord } from '../records/task-record.ts'
 
 /** The interval between two looks at the worker's slots, in milliseconds. */

@@ -3,7 +3,7 @@
 import type { Connector } from '../../../src/client/frame-pipe.ts'
 import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { connected, overTcp, overWebSocket } from './clients.ts'
 import { type Jobs, outcomeOf, QUEUE, taskWorld, WON } from './task-load.ts'
 

@@ -1,5 +1,5 @@
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { Handler, TaskType } from '../../../src/tasks/task-types.ts'
 import { fromValue } from '../../../src/tasks/values/value.ts'
 import type { Scene } from '../fault-injector.ts'

@@ -3,7 +3,7 @@ import { FileHost } from '../../../src/files/host.ts'
 import { filesBehind, serveFiles } from '../../../src/files/port.ts'
 import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { UnfitError } from '../../../src/tasks/worker/unfit-error.ts'
 
 /** The code that a simulated tab runs. */

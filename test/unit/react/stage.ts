@@ -3,7 +3,7 @@ import { act, Component, type ComponentType, createElement, type ReactNode, Stri
 import { createRoot, type Root } from 'react-dom/client'
 import type { Keeper } from '../../../src/index.ts'
 import { KeeperProvider } from '../../../src/react/index.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { keeperOf } from '../keeper/keeper-of.ts'
 import { QueueTabs } from '../tasks/queue-tabs.ts'
 

@@ -14,7 +14,7 @@ import { PlainQueue } from '../../../src/recipes/plain-queue.ts'
 import { keepPresent } from '../../../src/recipes/presence.ts'
 import { Semaphore } from '../../../src/recipes/semaphore.ts'
 import { Services } from '../../../src/recipes/services.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { type Tab, Tabs } from './tabs.ts'
 
 let tabs: Tabs

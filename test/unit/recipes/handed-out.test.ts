@@ -5,7 +5,7 @@ import { Channel } from '../../../src/keeper/channels/channel.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
 import { Election } from '../../../src/recipes/election.ts'
 import { LeaseRecipe } from '../../../src/recipes/lease.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { keeperOf } from '../keeper/keeper-of.ts'
 import { Tabs } from './tabs.ts'
 

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { GuestResult } from '../../../src/tasks/guests/guest-types.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks, TaskContext } from '../../../src/tasks/task-types.ts'
 import { isPrefetched } from '../../../src/tasks/transitions.ts'
 import { RELEASE_0_4 } from '../../simulation/tasks/releases.ts'

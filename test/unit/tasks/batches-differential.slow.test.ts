@@ -1,10 +1,11 @@
 // Runs generated jobs with and without batches, and compares what becomes of each item.
-import fc from 'fast-check'
+
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import { childrenOf } from '../../../src/recipes/nodes.ts'
 import { NonRetryable, NotOnThisDevice, RetryAfter } from '../../../src/tasks/task-error.ts'
 import type { TaskContext } from '../../../src/tasks/task-types.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { RELEASE_0_4, type Release } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers, PLACES, type Place } from './executor-tabs.ts'
 

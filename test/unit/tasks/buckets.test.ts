@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Loads } from '../../../src/tasks/dispatcher/loads.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 
 let tabs: QueueTabs

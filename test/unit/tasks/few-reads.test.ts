@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QueuePaths, recordOfLease } from '../../../src/tasks/queue-paths.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { Tab } from '../recipes/tabs.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 

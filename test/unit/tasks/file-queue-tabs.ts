@@ -1,5 +1,5 @@
 import { childrenOf } from '../../../src/recipes/nodes.ts'
-import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks } from '../../../src/tasks/task-types.ts'
 import type { Release } from '../../simulation/tasks/releases.ts'
 import { Browser, type FileTab, link } from '../files/stage.ts'

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks } from '../../../src/tasks/task-types.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 

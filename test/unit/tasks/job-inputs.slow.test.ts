@@ -1,17 +1,18 @@
 // How a job takes its inputs, stores them in packs, ends, and reports on itself.
-import fc from 'fast-check'
+
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from 'vitest'
 import { limitConcurrency } from '../../../src/files/limit-concurrency.ts'
 import { noRoom } from '../../../src/files/store.ts'
+import type { Job, MapOptions } from '../../../src/tasks/job-types.ts'
 import { digestOf } from '../../../src/tasks/jobs/input-digest.ts'
 import { taskIds } from '../../../src/tasks/jobs/job-nodes.ts'
-import type { Job, MapOptions } from '../../../src/tasks/jobs/job-types.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks, TaskContext } from '../../../src/tasks/task-types.ts'
 import { encodeItem } from '../../../src/tasks/values/item.ts'
 import { toOutgoing } from '../../../src/tasks/values/outgoing.ts'
 import { packOf, readPack } from '../../../src/tasks/values/pack.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { RELEASE_0_4 } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 

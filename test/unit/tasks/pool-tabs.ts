@@ -1,7 +1,7 @@
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { Batch } from '../../../src/tasks/queue/batch.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AddOptions, TaskContext, TaskHandle, TaskType, WorkerOptions } from '../../../src/tasks/task-types.ts'
 import { isPrefetched } from '../../../src/tasks/transitions.ts'
 import type { TaskWorker } from '../../../src/tasks/worker/task-worker.ts'

@@ -1,7 +1,7 @@
 import { Dispatcher, type DispatcherOptions } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { recordOfLease } from '../../../src/tasks/queue-paths.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { TaskType } from '../../../src/tasks/task-types.ts'
 import { Standalone } from '../../fixtures/standalone.ts'
 import { type Tab, Tabs } from '../recipes/tabs.ts'

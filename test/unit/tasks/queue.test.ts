@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
 import { NonRetryable } from '../../../src/tasks/task-error.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { TaskContext } from '../../../src/tasks/task-types.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 

@@ -1,8 +1,8 @@
 import { getEventListeners } from 'node:events'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import type { PageLifecycle, PageState } from '../../../src/tasks/queue-context.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { TaskContext, TaskReport } from '../../../src/tasks/task-types.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { z } from 'zod'
-import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/task-queue.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 
 let tabs: QueueTabs

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { codeOf } from '../recipes/lossy.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks } from '../../../src/tasks/task-types.ts'
 import { RELEASE_0_3, TODAY } from '../../simulation/tasks/releases.ts'
 import { Browser, link } from '../files/stage.ts'

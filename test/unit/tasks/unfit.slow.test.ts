@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AddOptions, TaskContext, TaskHandle } from '../../../src/tasks/task-types.ts'
 import type { FromPool, ToPool } from '../../../src/tasks/worker/pool-message.ts'
 import { type Jobs, type QueueTab, QueueTabs } from './queue-tabs.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 test('an upload continues in a new session, and its task is added once', async () => {

@@ -205,7 +205,7 @@ test('a handler error during page unload does not count as a failure, unless the
     onChange: (listener: () => void) => changes.addEventListener('change', listener),
     watchLeaving: () => () => staying,
   }
-  const { TaskQueue } = await import('../../../src/tasks/queue/task-queue.ts')
+  const { TaskQueue } = await import('../../../src/tasks/task-queue.ts')
   const queue = new TaskQueue({ ...tab, page }, 'q')
   await tabs.until(
     queue.worker({

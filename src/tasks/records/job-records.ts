@@ -15,10 +15,10 @@
  * job-writer.ts adds a job, job-tracker.ts reads it, and ../worker/attempt.ts runs its tasks.
  */
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
-import { nonceOfCall } from '../records/call-order.ts'
-import { hasRevisionLabel, markNonce } from '../records/capabilities.ts'
-import type { DoneBy, TaskRecord } from '../records/task-record.ts'
 import { NO_VALUE, type Value } from '../values/value.ts'
+import { nonceOfCall } from './call-order.ts'
+import { hasRevisionLabel, markNonce } from './capabilities.ts'
+import type { DoneBy, TaskRecord } from './task-record.ts'
 
 export const HEAD_NAME = 'tabkeeper:job'
 

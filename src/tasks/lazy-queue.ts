@@ -1,11 +1,18 @@
-import { swallow } from '../../base/debug.ts'
-import { Opaque } from '../../base/opaque.ts'
-import { unlessAborted } from '../../client/abort.ts'
-import { isSignal } from '../../client/arguments.ts'
-import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
-import type { Job, MapOptions } from '../jobs/job-types.ts'
-import { checkWord } from '../names.ts'
-import type { ScheduleTimes } from '../records/schedule.ts'
+import { swallow } from '../base/debug.ts'
+import { Opaque } from '../base/opaque.ts'
+import { unlessAborted } from '../client/abort.ts'
+import { isSignal } from '../client/arguments.ts'
+import { checkWait, SIGNAL } from '../recipes/arguments.ts'
+import type { Job, MapOptions } from './job-types.ts'
+import { checkWord } from './names.ts'
+import type { Batch } from './queue/batch.ts'
+import { copyOptions, copyTask, listInputs } from './queue/copy-options.ts'
+import { eventTargetOf, type QueueEventTarget } from './queue/queue-event-target.ts'
+import type { QueueEvent } from './queue/queue-events.ts'
+import { checkQueueOptions } from './queue/queue-options.ts'
+import { checkQuery, type TaskQuery } from './queue/task-query.ts'
+import type { ScheduleTimes } from './records/schedule.ts'
+import type { TaskQueue, TaskQueueOptions } from './task-queue.ts'
 import type {
   AddOptions,
   Handlers,
@@ -15,17 +22,10 @@ import type {
   TaskMap,
   TaskReport,
   WorkerOptions,
-} from '../task-types.ts'
-import { CopiedInput } from '../values/copier.ts'
-import type { HandlerModule } from '../worker/pool-worker.ts'
-import type { TaskWorker } from '../worker/task-worker.ts'
-import type { Batch } from './batch.ts'
-import { copyOptions, copyTask, listInputs } from './copy-options.ts'
-import { eventTargetOf, type QueueEventTarget } from './queue-event-target.ts'
-import type { QueueEvent } from './queue-events.ts'
-import { checkQueueOptions } from './queue-options.ts'
-import { checkQuery, type TaskQuery } from './task-query.ts'
-import type { TaskQueue, TaskQueueOptions } from './task-queue.ts'
+} from './task-types.ts'
+import { CopiedInput } from './values/copier.ts'
+import type { HandlerModule } from './worker/pool-worker.ts'
+import type { TaskWorker } from './worker/task-worker.ts'
 
 /** The methods and properties of a TaskQueue, without its private fields. */
 type Queue<M extends TaskMap<M>> = Pick<TaskQueue<M>, keyof TaskQueue<M>>

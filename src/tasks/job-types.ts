@@ -1,8 +1,8 @@
-import type { CallOptions } from '../../client/api.ts'
-import type { WaitOptions } from '../../recipes/deadline.ts'
-import type { BatchProgress } from '../queue/batch.ts'
-import type { DoneBy, TaskFailure } from '../records/task-record.ts'
-import type { AddOptions } from '../task-types.ts'
+import type { CallOptions } from '../client/api.ts'
+import type { WaitOptions } from '../recipes/deadline.ts'
+import type { BatchProgress } from './queue/batch.ts'
+import type { DoneBy, TaskFailure } from './records/task-record.ts'
+import type { AddOptions } from './task-types.ts'
 
 /** The options of {@link TaskQueue.map}. `retry`, `timeout` and `maxCrashes` apply to each item. */
 export interface MapOptions<Shared = unknown>
