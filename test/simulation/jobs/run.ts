@@ -114,6 +114,7 @@ export class JobsRun {
       await tabs.pass(STEP)
     }
     tabs.fate = () => 'passes'
+    if (this.#violation !== null) throw this.#violation
     await tabs.until(Promise.all(this.#endings), PATIENCE).catch(() => {
       throw this.#violation ?? new Violation('J3', `a job has not ended ${PATIENCE / 1000} s after the last fault`)
     })
@@ -264,6 +265,8 @@ export class JobsRun {
     let job: Job<Item> | null = null
     for (; job === null; await rest()) job = await queue.job<Item>(plan.id)
     const following = this.#follow(queue, job, rest)
+    // A run that fails closes its pages before this is awaited.
+    following.catch(() => undefined)
     for (let seen = await this.#results(job); seen.size < plan.count; seen = await this.#results(job)) {
       const { inputs, failed, open } = await job.progress()
       if (inputs === 'stored' && open === 0 && seen.size + failed === plan.count) break
