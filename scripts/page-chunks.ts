@@ -63,7 +63,10 @@ export function pageChunks(
     if (users.includes('index')) return 'keeper'
     // A Worker that imports only `serveTasks` must not need the keeper's file. Bundlers would keep
     // its lazy chunks, and Vite, which wants one file there, would refuse.
-    if (users.includes('serve-tasks')) return users.includes('keeper') ? 'shared' : 'task-workers'
+    if (users.includes('serve-tasks')) {
+      if (!users.includes('keeper') && !users.includes('startup-chunk')) return 'task-workers'
+      return forBundlers ? 'shared' : 'keeper'
+    }
     if (users.includes('keeper')) return 'keeper'
     if (users.includes('startup-chunk') || TINY.test(id)) return 'startup-chunk'
     if (!users.includes('queue-chunk')) return null
