@@ -132,3 +132,21 @@ test('a link and a guest of 0.4 work, and the link is listed and revoked by its 
   expect(seen).toMatchObject({ result: 6, before: [old, { name: 'Ann' }], after: [{ name: 'Ann' }] })
   expect(await ended(guest)).toBe('revoked')
 })
+
+test('a guest that stops or reloads with a task does not count as lost @alone', async ({ browsers, servers }) => {
+  const [member, guest] = (await browsers(2)) as [Page, Page]
+  await open(member, 'pool', { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) })
+  await serve(member)
+  const link = await invite(member)
+  await member.evaluate(async () => void (await window.keeper.queue('q').add('scale', 1)))
+  for (const leave of [() => guest.evaluate(() => (window.kept as Guest).close()), () => guest.reload()]) {
+    await guest.evaluate(async (text) => {
+      window.seen = []
+      window.kept = await window.tabkeeper.workFor(text, { scale: () => new Promise(() => window.seen.push('task')) })
+    }, link)
+    await guest.waitForFunction(() => window.seen.length > 0)
+    await leave()
+  }
+  const reasons = () => member.evaluate(async () => (await window.keeper.queue('q').guests()).map((one) => one.ended))
+  await expect.poll(reasons, { timeout: 20_000 }).toEqual(['it has left', 'it has left'])
+})
