@@ -1,7 +1,6 @@
 // How the simulator is called, after `npm run sim --`:
 //
-//   [--profile zab|journal|tree|hostile|tasks|files|restored|visits|witness|secret] [--seeds A-B]
-//     [--minutes M] [--jobs N] [--stop] [--mutation NAME]
+//   [--profile NAME] [--seeds A-B] [--minutes M] [--jobs N] [--stop] [--mutation NAME]
 //   --walk [--seeds A-B] [--minutes M] [--jobs N] [--stop] [--mutation NAME]
 //   [--profile NAME | --walk] --trace SEED [--only FAULT,…] [--shape JSON]
 //   [--profile NAME | --walk] --shrink SEED

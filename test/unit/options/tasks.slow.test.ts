@@ -1,14 +1,21 @@
 import type { CallOptions } from '../../../src/client/api.ts'
 import type { WaitOptions } from '../../../src/recipes/deadline.ts'
 import type { ServeGuestsOptions } from '../../../src/tasks/guests/guest-types.ts'
-import type { MapOptions } from '../../../src/tasks/job-types.ts'
+import type { MapOptions, ResultsOptions } from '../../../src/tasks/job-types.ts'
 import type { TaskSchemas } from '../../../src/tasks/queue/schemas.ts'
 import type { TaskQuery } from '../../../src/tasks/queue/task-query.ts'
 import type { GroupLimits, QueueConfig, Rate } from '../../../src/tasks/records/queue-config.ts'
 import type { BackoffOptions, RetryOptions } from '../../../src/tasks/records/retry-policy.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from '../../../src/tasks/records/schedule.ts'
 import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/task-queue.ts'
-import type { AddOptions, DedupOptions, ResultOptions, WorkerOptions } from '../../../src/tasks/task-types.ts'
+import type {
+  AddOptions,
+  DedupOptions,
+  ResultOptions,
+  SetupOptions,
+  TaskContext,
+  WorkerOptions,
+} from '../../../src/tasks/task-types.ts'
 import type { CloseOptions } from '../../../src/tasks/worker/task-worker.ts'
 import { type Jobs, type QueueTab, QueueTabs } from '../tasks/queue-tabs.ts'
 import { about, testOptions } from './table.ts'
@@ -132,13 +139,16 @@ testOptions<QueueTab>(
       { timeout: 'number', signal: 'signal', onProgress: 'function' },
       { 'task.result': (options, { queue }) => queue.handle('double', 'x').result(options) },
     ),
+    ResultsOptions: about<ResultsOptions, QueueTab>(
+      { ordered: 'flag', signal: 'signal' },
+      { 'job.results': async (options, { queue }) => first((await queue.map('double', [1])).results(options)) },
+    ),
     CallOptions: about<CallOptions, QueueTab>(
       { signal: 'signal' },
       {
         'queue.events': (options, { queue }) => first(queue.events(options)),
         'batch.events': async (options, { queue }) => first((await queue.addAll([job])).events(options)),
         'batch.results': async (options, { queue }) => first((await queue.addAll([job])).results(options)),
-        'job.results': async (options, { queue }) => first((await queue.map('double', [1])).results(options)),
         'job.events': async (options, { queue }) => first((await queue.map('double', [1])).events(options)),
         'queue.listen': (options, { queue }) => queue.listen(options),
         'task.events': (options, { queue }) => first(queue.handle('double', 'x').events(options)),
@@ -181,5 +191,24 @@ testOptions<QueueTab>(
     } finally {
       await tabs.close()
     }
+  },
+)
+
+testOptions<TaskContext>(
+  {
+    SetupOptions: about<SetupOptions, TaskContext>(
+      { timeout: 'number', key: 'text' },
+      { 'context.setup': (options, context) => context.setup(() => 1, undefined, options) },
+    ),
+  },
+  async (call) => {
+    const tabs = new QueueTabs(5)
+    await tabs.dispatch()
+    const { queue } = await tabs.openQueue()
+    await tabs.until(queue.add('double', 1))
+    const called = new Promise(
+      (resolve) => void queue.worker({ double: (_, context) => new Promise(() => resolve(call(context))) }),
+    )
+    return tabs.until(called).finally(() => tabs.close())
   },
 )

@@ -93,7 +93,7 @@ const GIVEN: Record<string, (keeper: Keeper) => unknown> = {
 const WITHOUT_OBJECTS = [
   ...['constructor', 'state', 'sessionId', 'sessionTimeout', 'lastZxid', 'onState', 'delete', 'sync', 'addAuth'],
   ...['addKey', 'setAcl', 'whoAmI', 'getEphemerals', 'getAllChildrenNumber'],
-  ...['inspect', 'stepDown', 'reconfig', 'recover', 'invitation', 'revoke', 'changeSecret', 'close'],
+  ...['inspect', 'stepDown', 'reconfig', 'recover', 'invitation', 'guestLinks', 'revoke', 'changeSecret', 'close'],
 ]
 
 test('a framework may make a reactive Proxy of whatever a keeper hands out', async () => {
