@@ -92,7 +92,7 @@ export async function changeSecret(
   // If other devices are expected, wait until the signaling server has become the ensemble's voter.
   // Only then can another device write while this one is offline.
   if (isKept && options.keepVote !== true && (await networkChunk()).expectsOthers(child))
-    while (waits() && !(await votesAtServer(changed).catch(() => true))) await wait(POLL_EVERY)
+    while (waits() && !(await votesAtServer(changed).catch(swallow(true)))) await wait(POLL_EVERY)
   return changed
 }
 
