@@ -99,7 +99,7 @@ const CI: Readonly<Record<string, Work>> = {
 
 const NIGHTLY: Readonly<Record<string, Work>> = {
   // Property tests explore new cases here.
-  unit: { ...vitest(), env: { FRESH_SEEDS: '1' } },
+  unit: { ...vitest(), env: { FRESH_SEEDS: '1', BATCH_JOBS: '20' } },
   browser: inWholeBrowser(browser('--grep', '@slow')),
   engines: npm('test:engines'),
   package: npm('test:package', '--all'),

@@ -52,6 +52,11 @@ class Tab:
             self.end_loading()
 
     def failed(self, _, _event, uri, error):
+        # A page that was left while it fetched a chunk reports that cancellation when it returns
+        # from the back/forward cache. It is shown nevertheless, and FINISHED follows.
+        if error.code == WebKit2.NetworkError.CANCELLED and uri == self.view.get_uri():
+            print(f"WebKit has cancelled a request of {uri}", file=sys.stderr)
+            return
         self.end_loading(error=f"{uri}: {error.message}")
 
     def run(self, answer, script):

@@ -20,6 +20,9 @@ const GUARDED: Readonly<Record<string, string>> = {
   '.fromBase64': 'the same, in the question whether it is there',
   '.toBase64': 'devalue encodes by itself where it is missing',
   '.prerendering': 'it is only read, and browsers without it prerender no page',
+  '.dispatch': "an export of the dispatcher's chunk, not a method of the platform",
+  '.relayProtocol': 'it is only read, as a second sign of TURN beside the type of the candidate',
+  '.createWritable': 'src/keeper/secret/free-space.ts catches the error, and then uses the reported quota',
   Temporal: 'devalue reads such a value only if a browser that has it has made it',
 }
 
