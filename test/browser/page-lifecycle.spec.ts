@@ -219,6 +219,11 @@ const noteReturns = ({ page }: Puppet) =>
  */
 async function goBack({ page }: Puppet): Promise<void> {
   const left = page.url()
+  const session = await page.createCDPSession()
+  session.on('Page.backForwardCacheNotUsed', ({ notRestoredExplanations: all }) =>
+    console.log(`The page was not restored: ${all.map(({ reason }) => reason)}`),
+  )
+  await session.send('Page.enable')
   await page.evaluate(() => void setTimeout(() => history.back()))
   const shown = () => page.evaluate(() => (document.readyState === 'complete' ? location.href : '')).catch(() => '')
   await expect.poll(async () => ['', left].includes(await shown()), { timeout: 20_000 }).toBe(false)
