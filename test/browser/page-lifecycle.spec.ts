@@ -208,7 +208,11 @@ test("the leader's renderer is stopped and continued, as by a machine that sleep
 })
 
 const noteReturns = ({ page }: Puppet) =>
-  page.evaluate(() => {
+  page.evaluate(async () => {
+    // Chromium evicts a cached page whose pending import runs, so this waits for the prefetching.
+    const fetched = (): number => performance.getEntriesByType('resource').length
+    for (let before = -1; before !== fetched(); await new Promise((resolve) => setTimeout(resolve, 1500)))
+      before = fetched()
     addEventListener('pageshow', ({ persisted }) => {
       window.restored = persisted
     })
