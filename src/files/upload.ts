@@ -26,15 +26,15 @@ export class Upload {
   readonly holders: string[]
   /** True if a gateway (an always-on replica in Node) has a copy. */
   isLasting = false
-  readonly #files: FileKeeper
+  readonly #parts: UploadParts
   /**
    * COMPAT(0.3): True if the replica that stored the file runs release 0.3. That release tries to
    * copy a file while storing it, so `copy` has nothing to do. Remove when 0.3 is refused.
    */
   readonly #isCopied: boolean
 
-  private constructor(files: FileKeeper, ref: FileRef, holders: readonly string[], isCopied: boolean) {
-    this.#files = files
+  private constructor(parts: UploadParts, ref: FileRef, holders: readonly string[], isCopied: boolean) {
+    this.#parts = parts
     this.ref = ref
     this.holders = [...holders]
     this.#isCopied = isCopied
@@ -43,7 +43,8 @@ export class Upload {
   /**
    * Reserves a new file id, and stores the content under it. Rejects as `FileKeeper.store` does.
    */
-  static async store({ client, files, random }: UploadParts, content: Blob, options: KeepOptions): Promise<Upload> {
+  static async store(parts: UploadParts, content: Blob, options: KeepOptions): Promise<Upload> {
+    const { client, files, random } = parts
     const id = nonce(random)
     try {
       const isFirst = await reserve(client, id, options.signal)
@@ -51,7 +52,7 @@ export class Upload {
       // COMPAT(0.3): A replica of release 0.3 ignores `id` and reserves another id itself. The
       // reservation made above is then not needed. Remove when 0.3 is refused.
       if (ref.id !== id) await deleteEphemeral(client, reservationPath(id))
-      return new Upload(files, ref, holders, ref.id !== id)
+      return new Upload(parts, ref, holders, ref.id !== id)
     } catch (error) {
       // If this fails, the reservation ends with the session.
       deleteEphemeral(client, reservationPath(id)).catch(swallow())
@@ -64,7 +65,7 @@ export class Upload {
    * copy if no other browser takes the file. Rejects as `FileKeeper.copy` does.
    */
   async copy(options: CopyOptions): Promise<void> {
-    const copy = this.#isCopied || this.holders.length > 1 ? null : await this.#files.copy(this.ref, options)
+    const copy = this.#isCopied || this.holders.length > 1 ? null : await this.#parts.files.copy(this.ref, options)
     if (copy === null) return
     this.holders.push(copy.browser)
     this.isLasting = copy.lasting
@@ -95,7 +96,13 @@ export class Upload {
    * cleanup frees the space later.
    */
   drop(): Promise<void> {
-    return this.#files.drop(this.ref.id).catch(swallow())
+    const { client, files } = this.#parts
+    // The store has a session of its own, which can expire while this one survives. The cleanup
+    // spares a reserved file, so this session then deletes the reservation.
+    return files
+      .drop(this.ref.id)
+      .catch(() => deleteEphemeral(client, reservationPath(this.ref.id)))
+      .catch(swallow())
   }
 }
 

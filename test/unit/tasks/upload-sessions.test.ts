@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { KeeperError } from '../../../src/base/errors.ts'
+import { Upload } from '../../../src/files/upload.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 
@@ -19,5 +21,18 @@ test('an upload continues in a new session, and its task is added once', async (
   expect(await tabs.until(task.result())).toBe('pixels 1')
   await tabs.pass(1000)
   expect(runs).toBe(1)
+  await tabs.close()
+})
+
+test("a dropped upload is freed even if the file host's own session has just expired", async () => {
+  const tabs = new FileQueueTabs()
+  const page = await tabs.page()
+  const { client, random, host } = page.tab
+  const upload = await tabs.until(Upload.store({ client, random, files: host }, photo(), {}))
+  vi.spyOn(host, 'drop').mockRejectedValueOnce(new KeeperError('SessionExpired', 'the session is over'))
+  await tabs.until(upload.drop())
+  expect(await tabs.fileNodes(page)).toEqual([])
+  await tabs.pass(60_000)
+  expect(tabs.held).toBe(0)
   await tabs.close()
 })
