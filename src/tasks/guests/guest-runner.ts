@@ -1,10 +1,10 @@
 import type { FramePipe } from '../../base/frame-pipe.ts'
 import { ZXID_NONE } from '../../base/zxid.ts'
-import { refuse } from '../../client/arguments.ts'
 import type { Clock } from '../../client/clock.ts'
 import { failureOf, isInstance } from '../records/failure.ts'
 import { PREFETCH_WAIT_MAX } from '../records/worker-record.ts'
 import { RunEndedError } from '../task-error.ts'
+import { notForGuests } from '../values/guest-result.ts'
 import { decodeItem } from '../values/item.ts'
 import type { Call, CallContext, Executor } from '../worker/executor.ts'
 import { type FailedItem, type ItemSink, runItems } from '../worker/run-items.ts'
@@ -50,8 +50,6 @@ const SILENT_TICKS_MAX = 24
 const TICK_MS = 250
 
 let connections = 0
-
-const notForGuests = (name: string): Error => refuse(name, 'is not available to a guest, which only returns a result')
 
 /**
  * Runs in a *guest*, a page that only lends its CPU. It handles one connection to a *member* of the
@@ -235,25 +233,20 @@ export class GuestRunner {
     const context = contextOf(run, prefix + tag)
     const call = this.#callOf(run)
     const runner = await executor.take(context, { timeout: 0, crashes: 0 })
-    let unsendable: FailedItem | undefined
     const sink: ItemSink = {
       next: () => {
-        if (!job?.isTimed || unsendable) return undefined
+        if (!job?.isTimed) return undefined
         this.#sendItems(run)
         // The results must leave first, because the next item may block this page.
         return this.#channel.sent
       },
       add: (result) => {
-        try {
-          if (!unsendable) this.#addResult(run, decodeItem(result))
-        } catch (error) {
-          unsendable = { error }
-        }
-        return !unsendable
+        this.#addResult(run, decodeItem(result))
+        return true
       },
     }
     const brokeOff = (error: unknown): FailedItem => {
-      // The last result may belong to an item that has tried `alsoCommit`, so it must not count.
+      // The member gives each item a task of its own, because any of them may be the cause.
       run.unsent.take()
       run.results = 0
       return { error: this.#member.revision ? new RunnerLostError() : error }
@@ -262,10 +255,10 @@ export class GuestRunner {
       // With a time `budget`, the inputs are a batch of a job's items. Otherwise there is one
       // input.
       if (job?.budget === undefined) return void this.#addResult(run, await runner.run(call, inputs[0], context))
-      const items = { inputs, prefix, first: job.index, budget: job.budget, isTimed: job.isTimed, canPack: job.canPack }
-      const failed = await (runner.runItems?.(call, items, context, sink).catch(brokeOff) ??
+      const { index: first, budget, isTimed, canPack } = job
+      const items = { inputs, prefix, first, budget, isTimed, canPack, isAtGuest: true }
+      return await (runner.runItems?.(call, items, context, sink).catch(brokeOff) ??
         runItems((input, own) => runner.run(call, input, own), items, context, sink, this.#parts))
-      return unsendable ?? failed
     } finally {
       runner.release?.()
     }

@@ -4,9 +4,9 @@
  * bytes, because the rich format allows shared references: a short message could expand to
  * gigabytes when stored.
  */
-import { refuse } from '../../client/arguments.ts'
-import { isBinary, isBlob, tagOf } from '../values/binary.ts'
+import { isBlob } from '../values/binary.ts'
 import { type Binary, SentFile } from '../values/copier.ts'
+import { PART, packResults } from '../values/guest-result.ts'
 import { toPageText } from '../values/page-text.ts'
 import { fromText } from '../values/value-text.ts'
 import { type Parcel, sizeOf } from './guest-channel.ts'
@@ -22,8 +22,6 @@ export const SHARED_PARTS_MAX = 128
 const DEPTH_MAX = 64
 /** Binary values in an input that are smaller than this are embedded in its text. */
 const SEPARATE_BYTES_MIN = 1024
-/** The only key of a placeholder object. Its value is the index of a binary part. */
-const PART = 'tabkeeper:part'
 
 export function packInput(input: unknown): Parcel {
   const parts: Binary[] = []
@@ -34,27 +32,6 @@ export function packInput(input: unknown): Parcel {
 }
 
 export const unpackInput = ({ text, parts }: Parcel): unknown => fromText(text, parts)
-
-/**
- * Throws BadArguments if a result is not made of JSON values, Blobs and bytes. The parts are
- * numbered from `firstPart`.
- */
-export function packResults(results: readonly unknown[], firstPart = 0): Parcel {
-  const parts: Binary[] = []
-  const replace = (_: string, value: unknown): unknown => {
-    if (typeof value === 'object' && value !== null && (isBlob(value) || isBinary(value)))
-      return { [PART]: firstPart + parts.push(value as Binary) - 1 }
-    const tag = tagOf(value)
-    if (/^(Undefined|Null|Boolean|String|Array|Object)$/.test(tag) || Number.isFinite(value)) return value
-    throw refuse(
-      'result',
-      `of a guest may only have JSON values, Blobs and bytes, and it has ${tag === 'Number' ? value : `a ${tag}`}`,
-    )
-  }
-  // Wrapping each result in an object lets JSON distinguish `undefined` from `null`.
-  const wrapped = results.map((value) => ({ value }))
-  return { text: JSON.stringify(wrapped, replace), parts }
-}
 
 /** Combines results into parcels, each of which stays within the size limit of a single result. */
 export class ResultParcels {

@@ -19,6 +19,8 @@ export interface Items {
   readonly isTimed?: boolean | undefined
   /** True if the results are stored as a pack, which has room for many more files. */
   readonly canPack?: boolean | undefined
+  /** True if a Web Worker must fail an item that does what a guest cannot, before the next starts. */
+  readonly isAtGuest?: boolean
 }
 
 /** An item's result. Its log is needed if the result is refused later. */

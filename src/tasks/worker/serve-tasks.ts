@@ -8,6 +8,7 @@ import { NonRetryable, NotOnThisDevice, RunEndedError } from '../task-error.ts'
 import type { AnyTasks, Handlers, TaskMap } from '../task-types.ts'
 import { copyBinary, isBlob, pathsIn, restorePaths } from '../values/binary.ts'
 import { SentFile, type TakeBinary } from '../values/copier.ts'
+import { notForGuests, packResults } from '../values/guest-result.ts'
 import { decodeItem } from '../values/item.ts'
 import { toPageText } from '../values/page-text.ts'
 import type { CallContext } from './executor.ts'
@@ -52,6 +53,12 @@ const collectBinary =
     const own = isBlob(content) ? content : isSmall ? null : copyBinary(content)
     return own === null ? undefined : new SentFile(files.push(own))
   }
+
+/** Throws the error that a guest's page would throw for a single task, and discards `also`. */
+function checkForGuest(result: ItemOutput, also: Op[]): void {
+  if (also.splice(0).length > 0) throw notForGuests('alsoCommit')
+  packResults([decodeItem(result)])
+}
 
 /**
  * Registers task handlers inside a module Web Worker. Call it once, in the module that the page
@@ -119,7 +126,10 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
     const results: ItemOutput[] = []
     const sink: ItemSink = {
       next: () => void (job?.items?.isTimed && post({ kind: 'items', results: results.splice(0) })),
-      add: (result) => results.push(result) > 0,
+      add: (result) => {
+        if (job?.items?.isAtGuest) checkForGuest(result, also)
+        return results.push(result) > 0
+      },
     }
     const finish = (message: FromPool): void => {
       if (isOver) return

@@ -128,19 +128,11 @@ async function outcomeOf(place: Place, plan: Job, batches: boolean, release?: Re
   return { items, commits, dropped, isRenewed, problems: tabs.problems }
 }
 
-/**
- * True if a guest's page refuses what an item has done in its Web Worker. Other items of the batch
- * have run by then, and run again.
- */
-const mayRerun = (place: Place, { quirks }: Job): boolean =>
-  place === 'Web Worker of a guest' && Object.values(quirks).some((quirk) => /Map|commits/.test(quirk))
-
 const isSame = (place: Place, release?: Release) =>
   fc.asyncProperty(jobs, async (plan) => {
     const single = await outcomeOf(place, plan, false, release)
     const batched = await outcomeOf(place, plan, true, release)
     expect(single.items.filter(({ n, end }) => end === 'open' && !(n in plan.quirks))).toEqual([])
-    if (mayRerun(place, plan)) for (const item of [...single.items, ...batched.items]) item.runs = 0
     expect(batched, 'with batches').toEqual(single)
   })
 
