@@ -15,8 +15,8 @@ export interface Tab {
 
 /** A browser on a device. */
 export interface Device {
-  /** Opens a new page with the library. */
-  open(): Promise<Tab>
+  /** Opens a new page with the library. Chromium can open an application's address instead. */
+  open(url?: string): Promise<Tab>
   /** Ends the whole browser at once. */
   kill(): void
   close(): Promise<void>
@@ -49,7 +49,7 @@ export async function startChromium(network: Network, device: string, origin: st
     args: [...chromiumArgs(), `--unsafely-treat-insecure-origin-as-secure=${origin}`],
   })
   return {
-    open: () => openTab(browser, device, `${origin}/${PAGE}`),
+    open: (url = `${origin}/${PAGE}`) => openTab(browser, device, url),
     kill: () => void browser.process()?.kill('SIGKILL'),
     async close() {
       await browser.close().catch(() => undefined)
@@ -62,7 +62,7 @@ async function openTab(browser: Browser, device: string, url: string): Promise<T
   const page = await browser.newPage()
   await page.evaluateOnNewDocument(NAMES)
   await page.goto(url)
-  await page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
+  if (url.endsWith(PAGE)) await page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
   page.on('pageerror', (error) => console.error(`${device}: uncaught ${String(error)}`))
   return {
     device,

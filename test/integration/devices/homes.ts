@@ -1,16 +1,12 @@
 import { strict as assert } from 'node:assert'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { codeBlocks } from '../../fixtures/documents.ts'
 import type { Tab } from './device.ts'
-import { type Ground, withChromiums } from './ground.ts'
+import type { Ground } from './ground.ts'
 import { inspect, startWriting, stopWriting, until, write } from './in-tab.ts'
-import { type Firewall, Network } from './network.ts'
-import { servePages, signalUrl } from './stations.ts'
+import type { Firewall, Network } from './network.ts'
+import { signalUrl } from './stations.ts'
+import { HOMES, inThreeHomes } from './three-homes.ts'
 
 declare global {
   interface Window {
@@ -22,30 +18,11 @@ declare global {
   }
 }
 
-const HOMES = ['laptop', 'phone', 'guest'] as const
-
 interface Homes {
   readonly network: Network
   readonly laptop: Tab
   readonly phone: Tab
   readonly guest: Tab
-}
-
-/** Runs the hosting guide's first commands on the server, in this folder. */
-async function startAsInTheGuide(network: Network, origin: string, cwd: string): Promise<void> {
-  const block = codeBlocks('docs/guides/hosting.md').find(({ code }) => code.startsWith('npx tabkeeper init'))
-  const cli = fileURLToPath(new URL('../../../src/node/cli.ts', import.meta.url))
-  const script = String(block?.code)
-    .replaceAll('npx tabkeeper', `'${process.execPath}' --import '${import.meta.resolve('tsx')}' '${cli}'`)
-    .replace('https://app.example.org', origin)
-  assert.match(script, /--stun /)
-  const server = spawn(...network.on('server', 'sh', '-ec', script), { cwd })
-  let output = ''
-  for (const stream of [server.stdout, server.stderr])
-    stream.on('data', (text) => {
-      output += text
-    })
-  await until('the signaling server', 60_000, async () => (output.includes('ws://') ? null : output))
 }
 
 function prepare(): void {
@@ -68,29 +45,9 @@ function prepare(): void {
 const connectionsOf = (tab: Tab): Promise<number> =>
   tab.evaluate(() => window.peerConnections.filter(({ connectionState }) => connectionState === 'connected').length)
 
-/**
- * Calls `run` with three browsers behind their own routers, 80 ms apart with uplinks of 20 Mbit/s.
- * The laptop and the phone are members of one group, whose vote is at the signaling server.
- */
-async function withHomes(
-  ground: Ground,
-  firewall: Firewall,
-  loss: number,
-  run: (homes: Homes) => Promise<void>,
-): Promise<void> {
-  const network = new Network(['server', ...HOMES.map((home) => `r-${home}`)], 'homes-')
-  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-homes-'))
-  const remove = (): void => {
-    network.remove()
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
-  }
-  process.once('exit', remove)
-  try {
-    await network.delay(40, { mbit: 20, loss })
-    for (const home of HOMES) network.addHome(home, `r-${home}`, firewall)
-    const origin = await servePages(network, 'server', ground.pages)
-    await startAsInTheGuide(network, origin, folder)
-    await withChromiums({ ...ground, network, origin }, HOMES, async (devices) => {
+/** Makes the laptop and the phone members of one group, whose vote is at the signaling server. */
+const withHomes = (ground: Ground, firewall: Firewall, loss: number, run: (homes: Homes) => Promise<void>): Promise<void> =>
+  inThreeHomes(ground, firewall, loss, async (devices, { network }) => {
       const [laptop, phone, guest] = (await Promise.all(devices.map((device) => device.open()))) as [Tab, Tab, Tab]
       for (const tab of [laptop, phone, guest]) await tab.evaluate(prepare)
       const invitation = await laptop.evaluate(
@@ -110,12 +67,7 @@ async function withHomes(
         return !joint && voters.every((id) => devices?.[id]?.includes('server')) ? null : voters.join()
       })
       await run({ network, laptop, phone, guest })
-    })
-  } finally {
-    process.off('exit', remove)
-    remove()
-  }
-}
+})
 
 const joinBy = (tab: Tab, invitation: string): Promise<void> =>
   tab.evaluate(async (text: string) => {

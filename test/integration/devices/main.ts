@@ -2,6 +2,7 @@
 // here: `npm run test:devices`. Names of parts may follow. `--long` makes every cut for every
 // duration, and `--lacks` only prints what is missing.
 import { Report } from '../../fixtures/report.ts'
+import { converter } from './converter.ts'
 import { cuts } from './cuts.ts'
 import { engines } from './engines.ts'
 import { founding } from './founding.ts'
@@ -29,6 +30,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   vote: { run: vote, needs: ['ip', 'nft'] },
   relay: { run: relay, needs: ['ip', 'nft', 'turnserver'] },
   homes: { run: homes, needs: ['ip', 'nft', 'python3'] },
+  converter: { run: converter, needs: ['ip', 'nft', 'python3'] },
   symmetric: { run: symmetric, needs: ['ip', 'nft', 'python3'] },
   blocked: { run: blocked, needs: ['ip', 'nft', 'python3'] },
   loss: { run: loss, needs: ['ip', 'nft', 'python3'] },

@@ -44,7 +44,7 @@ export class Station {
 
 export const servePages = async (network: Network, device: string, directory: string): Promise<string> => {
   const host = network.address(device)
-  await Station.start(network, device, ['pages', directory, host, String(PAGES_PORT)])
+  await Station.start(network, device, ['pages', directory, host, String(PAGES_PORT), String(SIGNAL_PORT)])
   return `http://${host}:${PAGES_PORT}`
 }
 
