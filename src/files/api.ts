@@ -106,4 +106,9 @@ export interface FileKeeper {
    * Aborted.
    */
   open(ref: FileRef, options?: OpenOptions): Promise<File>
+  /**
+   * Like `open`, but may return the bytes of a small file, which the caller then owns. That is
+   * faster, because each new Blob is a blocking call to the browser's process.
+   */
+  read?(ref: FileRef, options?: OpenOptions): Promise<File | Uint8Array<ArrayBuffer>>
 }

@@ -10,6 +10,8 @@ type Soon<T> = T | Promise<T>
 /** A file of a folder, complete or not. */
 export interface ReadableFile {
   readonly size: number
+  /** All bytes, if they have been read into a new buffer. */
+  readonly whole?: Bytes
   /** Returns the file's first `to` bytes. */
   content(to: number): Promise<Blob>
   /** Returns the bytes from `from` up to, but not including, `to`. */
@@ -88,6 +90,7 @@ export class FolderStore implements FileStore {
       digests: await file.read(size, lengthOf(size)),
       read: (index) => file.read(...pieceSpan(size, index)),
       blob: () => file.content(size),
+      bytes: file.whole?.subarray(0, size),
     }
   }
 

@@ -222,14 +222,22 @@ export class FileHost implements FileKeeper {
 
   /** Returns a file, after fetching it if necessary. Waits while no holder of it is reachable. */
   async open(ref: FileRef, options: OpenOptions = {}): Promise<File> {
+    return fileOf(ref, await this.#fetch(ref, options))
+  }
+
+  async read(ref: FileRef, options: OpenOptions = {}): Promise<File | Bytes> {
+    const stored = await this.#fetch(ref, options)
+    return stored.bytes ?? fileOf(ref, stored)
+  }
+
+  #fetch(ref: FileRef, options: OpenOptions): Promise<StoredFile> {
     const signal = this.#until(options.signal)
     const { onProgress, onWaiting = () => undefined } = options
-    const stored = await this.#obtain(ref, {
+    return this.#obtain(ref, {
       signal,
       onWaiting,
       onProgress: (done) => onProgress?.({ done, total: ref.size }),
     })
-    return new File([await stored.blob()], ref.name ?? '', { type: ref.type })
   }
 
   /** Deletes a file's reservation, and the file too unless a task refers to it. */
@@ -461,6 +469,9 @@ interface Fetching {
   readonly onProgress: (bytes: number) => void
   readonly onWaiting: () => void
 }
+
+const fileOf = async ({ name, type }: FileRef, stored: StoredFile): Promise<File> =>
+  new File([await stored.blob()], name ?? '', { type })
 
 const notHere = (): KeeperError => new KeeperError('NoNode', 'The file is not here.')
 

@@ -53,6 +53,7 @@ async function readable(file: FileSystemFileHandle): Promise<ReadableFile> {
   if (whole !== null) {
     return {
       size: whole.length,
+      whole,
       read: async (from, to) => whole.slice(from, to),
       content: async (to) => new Blob([whole.subarray(0, to)]),
     }

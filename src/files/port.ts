@@ -18,7 +18,7 @@ import { decodeRecord, isFileId } from './records.ts'
  * - `keep` stores a file in the worker's browser under `id`. `isFirst` marks the ensemble's first
  *   file.
  * - `copy` copies a file to a second browser, if possible to one of those in `prefer`.
- * - `open` returns a file, and fetches it if necessary. `has` checks whether it is stored.
+ * - `open` and `read` return a file, and fetch it if necessary. `has` checks whether it is stored.
  * - `drop` deletes a newly stored file, unless a task refers to it.
  *
  * A thin client (a page without a replica) calls the worker of another page, which may run a
@@ -36,7 +36,7 @@ type Call =
       readonly isInput?: boolean
     }
   | { readonly kind: 'copy'; readonly ref: FileRef; readonly prefer: readonly string[] }
-  | { readonly kind: 'open' | 'has'; readonly ref: FileRef }
+  | { readonly kind: 'open' | 'read' | 'has'; readonly ref: FileRef }
   | { readonly kind: 'drop'; readonly id: string }
   | { readonly kind: 'hasOlderTab' }
 
@@ -121,6 +121,7 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
     hasOlderTab: () => ask<boolean>({ kind: 'hasOlderTab' }).catch(swallow(true)),
     has: (ref) => ask({ kind: 'has', ref }),
     open: (ref, options) => ask({ kind: 'open', ref }, options),
+    read: (ref, options) => ask({ kind: 'read', ref }, options),
     end(why) {
       over = why
       port.close()
@@ -136,7 +137,7 @@ export function serveFiles(port: MessagePort, host: FileHost): void {
     if (call === null) return stops.get(tag)?.abort()
     const stop = new AbortController()
     stops.set(tag, stop)
-    const reply = (message: ReplyMessage): void => port.postMessage(message)
+    const reply = (message: ReplyMessage, transfer: Transferable[] = []): void => port.postMessage(message, transfer)
     const options: OpenOptions = {
       signal: stop.signal,
       onProgress: (progress) => reply({ kind: 'progress', tag, progress }),
@@ -144,7 +145,7 @@ export function serveFiles(port: MessagePort, host: FileHost): void {
     }
     carryOut(host, call, options)
       .then(
-        (value) => reply({ kind: 'done', tag, value }),
+        (value) => reply({ kind: 'done', tag, value }, value instanceof Uint8Array ? [value.buffer] : []),
         (error: unknown) => {
           const known = error instanceof KeeperError
           const { code, message, path } = known ? error : new KeeperError('StorageFailed', `Files: ${String(error)}`)
@@ -174,6 +175,8 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
       return host.hasOlderTab()
     case 'has':
       return host.has(call.ref)
+    case 'read':
+      return host.read(call.ref, options)
     default:
       return host.open(call.ref, options)
   }

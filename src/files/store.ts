@@ -41,6 +41,8 @@ export interface StoredFile {
    * after the file is removed.
    */
   blob(): Promise<Blob>
+  /** The content, if `find` has read all of it into a new buffer. */
+  readonly bytes?: Uint8Array<ArrayBuffer> | undefined
 }
 
 /** A file that is being written, piece by piece, in any order. */

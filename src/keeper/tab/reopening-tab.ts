@@ -137,6 +137,7 @@ export class ReopeningTab implements Backend {
       hasOlderTab: () => call(async (files) => files.hasOlderTab?.() ?? false),
       has: (ref) => call((files) => files.has(ref)),
       open: (...given) => call((files) => files.open(...given)),
+      read: (...given) => call((files) => files.read?.(...given) ?? files.open(...given)),
     }
   }
 

@@ -147,10 +147,13 @@ export class WorkerHost {
 
   /** Resolves with this browser's store of task files, which lives in the worker. */
   async files(): Promise<FileKeeper> {
-    const { filesBehind } = await startupChunk()
-    if (this.#files !== null) return this.#files
+    // Even the import of a loaded chunk takes about a millisecond, so only the first calls make one.
+    return this.#files ?? startupChunk().then((chunk) => this.#files ?? this.#connectFiles(chunk.filesBehind))
+  }
+
+  #connectFiles(proxyFor: typeof filesBehind): FileKeeper {
     const { port1, port2 } = new MessageChannel()
-    const files = filesBehind(port1)
+    const files = proxyFor(port1)
     this.#files = files
     this.replica.connectFiles(port2).catch((why: KeeperError) => files.end(why))
     return files

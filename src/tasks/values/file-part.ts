@@ -1,6 +1,7 @@
+import { fromUtf8 } from '../../base/bytes.ts'
 import type { FileRef } from '../../files/api.ts'
 import { Fields, malformed } from '../records/fields.ts'
-import { binaryOf, withPath } from './binary.ts'
+import { binaryOf, isBlob, withPath } from './binary.ts'
 import { PACK_FILE, readPack } from './pack.ts'
 
 /** The metadata that a task's record stores for each file in its input or result. */
@@ -44,14 +45,14 @@ export function readPart(part: unknown): FilePart {
  */
 export async function restoreFile(
   { as, name, modified, path }: Pick<FilePart, 'as' | 'name' | 'modified' | 'path'>,
-  content: Blob,
-  type: string = content.type,
+  content: Blob | Uint8Array<ArrayBuffer>,
+  type: string = isBlob(content) ? content.type : '',
 ): Promise<unknown> {
   if (as === 'File') return withPath(new File([content], name ?? '', { type, lastModified: modified }), path)
-  if (as === 'Blob') return content.slice(0, content.size, type)
-  if (as === TEXT_FILE) return content.text()
+  if (as === 'Blob') return isBlob(content) ? content.slice(0, content.size, type) : new Blob([content], { type })
+  if (as === TEXT_FILE) return isBlob(content) ? content.text() : fromUtf8(content)
   if (as === PACK_FILE) return readPack(content)
-  const buffer = await content.arrayBuffer()
+  const buffer = isBlob(content) ? await content.arrayBuffer() : content.slice().buffer
   const bytes = binaryOf(as, buffer)
   if (bytes === null) throw malformed(`a ${as}`)
   return bytes

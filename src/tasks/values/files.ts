@@ -6,7 +6,7 @@
 // `input.photo`, and `as` is its original type. Large binary data is sent as a file, too.
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
-import type { FileKeeper, FileProgress, KeepOptions } from '../../files/api.ts'
+import type { FileKeeper, FileProgress, KeepOptions, OpenOptions } from '../../files/api.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { type FilePart, fileName, readPart, restoreFile } from './file-part.ts'
 import { isFileKind } from './item.ts'
@@ -116,7 +116,7 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
     const cached = packs.get(part.id)
     if (cached !== undefined) return cached
     const report = progressOf(at)
-    const content = await keeper.open(part, {
+    const terms: OpenOptions = {
       signal: stop,
       onProgress: (progress) => {
         if (missing.delete(part)) onWaiting?.([...missing])
@@ -126,7 +126,8 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
         missing.add(part)
         onWaiting?.([...missing])
       },
-    })
+    }
+    const content = await (keeper.read?.(part, terms) ?? keeper.open(part, terms))
     if (missing.delete(part)) onWaiting?.([...missing])
     report(ALL)
     const restored = await restoreFile(part, content, part.type)

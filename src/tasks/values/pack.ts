@@ -3,6 +3,7 @@
 // bytes, big-endian), the header in JSON, and the contents of the items' members.
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { malformed } from '../records/fields.ts'
+import { isBlob } from './binary.ts'
 import { blobOf, decodeItem, type EncodedItem, isFileKind, itemOf, type Member } from './item.ts'
 
 /** The `as` of a file that is a pack. Release 0.4 rejects it with MarshallingError. */
@@ -59,17 +60,21 @@ export class Pack {
   }
 }
 
+const bytesOf = async (content: Member['content']): Promise<Uint8Array<ArrayBuffer>> =>
+  isBlob(content) ? new Uint8Array(await content.arrayBuffer()) : content
+
 /** Resolves with a Pack for inputs, and with the array of the values for results. */
-export async function readPack(file: Blob): Promise<Pack | unknown[]> {
-  const start = new Uint8Array(await (file.size > READ_BYTES_MAX ? file.slice(0, READ_BYTES_MAX) : file).arrayBuffer())
+export async function readPack(file: Member['content']): Promise<Pack | unknown[]> {
+  const size = isBlob(file) ? file.size : file.length
+  const start = await bytesOf(size > READ_BYTES_MAX ? file.slice(0, READ_BYTES_MAX) : file)
   const read = async (from: number, to: number): Promise<Uint8Array<ArrayBuffer>> =>
-    to <= start.length ? start.subarray(from, to) : new Uint8Array(await file.slice(from, to).arrayBuffer())
-  const base = LENGTH_BYTES + new DataView(start.buffer).getUint32(0)
+    to <= start.length ? start.subarray(from, to) : bytesOf(file.slice(from, to))
+  const base = LENGTH_BYTES + new DataView(start.buffer, start.byteOffset).getUint32(0)
   const header: Header = JSON.parse(fromUtf8(await read(LENGTH_BYTES, base)))
   const restore = async ({ at, ...member }: PackedMember): Promise<Member> => {
     const from = base + at
     const to = from + member.size
-    if (to > file.size) throw malformed('the length of a pack')
+    if (to > size) throw malformed('the length of a pack')
     const staysOnDisk = to > start.length && isFileKind(member.as)
     return { ...member, content: staysOnDisk ? blobOf(member, file.slice(from, to)) : await read(from, to) }
   }
