@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import { decodeReply } from '../jute/protocol.ts'
 import { DecodeError } from '../jute/reader.ts'
@@ -47,7 +48,7 @@ export class OfflineReads {
     const calls = this.#calls
     this.#calls = []
     // If the replica cannot answer, the calls wait for the next connection.
-    const replies = await this.#ask(calls.map(({ packet }) => packet)).catch(() => [])
+    const replies = await this.#ask(calls.map(({ packet }) => packet)).catch(swallow([]))
     // Either a new connection has taken over the calls, or the session has ended and rejected them.
     if (!this.#isAway()) return
     for (const [at, call] of calls.entries()) this.#reply(call, replies[at] ?? null)

@@ -1,3 +1,5 @@
+import { swallow } from '../base/debug.ts'
+
 /**
  * Returns the name of the IndexedDB database that records the `changeSecret` operations that this
  * browser has started for the ensemble `name`.
@@ -9,4 +11,4 @@ export const changesDatabase = (name: string): string => `tabkeeper-secret/${nam
  * `Keeper.open` reports that problem itself.
  */
 export const hasChanges = async (name: string): Promise<boolean> =>
-  (await indexedDB.databases().catch(() => [])).some((one) => one.name === changesDatabase(name))
+  (await indexedDB.databases().catch(swallow([]))).some((one) => one.name === changesDatabase(name))
