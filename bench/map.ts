@@ -7,7 +7,7 @@ import { SignalServer } from '../src/node/signal/server.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
 import { serve } from '../test/browser/serve.ts'
 import { LATEST_RELEASE, pageOf } from '../test/fixtures/releases/releases.ts'
-import { HANDLERS, type Kind, measure, offer } from './map-page.ts'
+import { HANDLERS, type Kind, measure, offer, type Round } from './map-page.ts'
 import { machine } from './report.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
@@ -89,20 +89,25 @@ async function items(origin: string): Promise<void> {
   console.log(`${ITEMS} trivial items in three tabs (target: 5 s): ${times.join(', ')} s`)
 }
 
-/** The peer runs before and after `map`, so that a change of the machine's speed cancels out. */
+/**
+ * Each measurement has a new browser, because IndexedDB continues to work in the background long
+ * after a commit, which would count against the next one.
+ */
+async function timeInNewBrowser(origin: string, round: Round): Promise<number> {
+  await using stage = new Stage(origin)
+  const page = round.byHand === undefined ? await stage.member() : await stage.page()
+  if (round.byHand === undefined) await page.evaluate(offer, { source: stage.source })
+  await page.evaluate(measure, { ...round, count: WARM_UP })
+  return await page.evaluate(measure, round)
+}
+
 async function files(origin: string, counts = [2000, 10_000]): Promise<void> {
   for (const count of counts) {
     for (const kind of KINDS) {
-      await using stage = new Stage(origin)
-      const page = await stage.member()
-      await page.evaluate(offer, { source: stage.source })
-      await page.evaluate(measure, { kind, count: WARM_UP })
-      const before = await page.evaluate(measure, { kind, count, byHand: HANDLERS })
-      const map = await page.evaluate(measure, { kind, count })
-      const after = await page.evaluate(measure, { kind, count, byHand: HANDLERS })
-      const ratio = ((2 * map) / (before + after)).toFixed(2)
+      const byHand = await timeInNewBrowser(origin, { kind, count, byHand: HANDLERS })
+      const map = await timeInNewBrowser(origin, { kind, count })
       console.log(
-        `${kind}, ${count} items: ${map.toFixed(2)} ms each; by hand ${before.toFixed(2)} and ${after.toFixed(2)}; ${ratio} times (target: 1.5)`,
+        `${kind}, ${count} items: ${map.toFixed(2)} ms each; by hand ${byHand.toFixed(2)}; ${(map / byHand).toFixed(2)} times (target: 1.5)`,
       )
     }
   }
