@@ -4,12 +4,23 @@ import type { LinkId } from '../base/ids.ts'
 import type { PeerLink } from '../transport/peer-link.ts'
 import type { Fact } from '../zab/facts.ts'
 import type { Message, SnapshotChunk } from '../zab/messages.ts'
+import type { Platform } from './api.ts'
+
+/**
+ * While one follower writes continuously, the other one gets a batch every PAUSE_MS milliseconds,
+ * provided that it is *quiet*: it has forwarded no request for QUIET_MS. Otherwise its clients may
+ * be waiting for a lock or a task.
+ */
+const PAUSE_MS = 20
+const QUIET_MS = 1000
 
 interface Outgoing {
   readonly link: PeerLink
   waiting: Message[]
   /** True if the peer has forwarded client requests since it last got a proposal. */
   hasAsked: boolean
+  /** When it last forwarded one. */
+  askedAt: number
   /**
    * True if this leader and the peer alone form a quorum. That is inferred from the last Commit to
    * the peer being an *early* one. A leader sends an early Commit right after its own write,
@@ -19,6 +30,7 @@ interface Outgoing {
 }
 
 const isProposal = ({ kind }: Message): boolean => kind === 'proposal'
+const mayBeLate = (message: Message): boolean => isProposal(message) || message.kind === 'commit'
 
 /**
  * This replica's links to its peers. Outgoing messages are buffered until the end of the turn (one
@@ -27,8 +39,15 @@ const isProposal = ({ kind }: Message): boolean => kind === 'proposal'
  */
 export class PeerLinks {
   readonly #links = new Map<LinkId, Outgoing>()
-  /** Links whose messages wait for the leader's write. */
+  /** Links whose messages wait for the leader's write, or for the end of a pause. */
   readonly #deferred = new Set<Outgoing>()
+  readonly #platform: Pick<Platform, 'now' | 'every'>
+  /** Stops the timer of the pauses. Null outside a pause. */
+  #stopPauses: (() => void) | null = null
+
+  constructor(platform: Pick<Platform, 'now' | 'every'>) {
+    this.#platform = platform
+  }
 
   get size(): number {
     return this.#links.size
@@ -40,11 +59,15 @@ export class PeerLinks {
 
   /** Registers a link. `received` is called for each message that arrives on it. */
   add(link: PeerLink, received: (fact: Fact) => void): void {
-    const out: Outgoing = { link, waiting: [], hasAsked: false, decides: false }
+    const out: Outgoing = { link, waiting: [], hasAsked: false, askedAt: -QUIET_MS, decides: false }
     this.#links.set(link.id, out)
     link.onmessages = (messages) => {
       for (const message of messages) {
-        if (message.kind === 'request') out.hasAsked = true
+        if (message.kind === 'request') {
+          out.hasAsked = true
+          out.askedAt = this.#platform.now()
+          this.#deferred.delete(out)
+        }
         received({ kind: 'received', from: link.peer, link: link.id, message })
       }
     }
@@ -87,15 +110,36 @@ export class PeerLinks {
    */
   flushBeforeWrite(): void {
     const followers = [...this.#links.values()].filter(({ waiting }) => waiting.some(isProposal))
-    if (!followers.some(({ hasAsked, decides }) => hasAsked && decides)) return this.flush()
+    if (!followers.some(({ hasAsked, decides }) => hasAsked && decides)) {
+      // For a new proposal, either follower may be the one that completes the quorum.
+      if (followers.some((out) => !this.#deferred.has(out))) this.#deferred.clear()
+      return this.flush()
+    }
     for (const out of followers) if (!out.hasAsked) this.#deferred.add(out)
     for (const out of this.#links.values()) if (!this.#deferred.has(out)) this.#flush(out)
   }
 
-  /** Sends the messages that have waited for the leader's write. */
-  flushDeferred(): void {
-    for (const out of this.#deferred) this.#flush(out)
-    this.#deferred.clear()
+  /**
+   * Sends the messages that have waited for the leader's write, and begins a pause for a quiet
+   * follower. Its proposals and Commits then accumulate, so that it wakes and fsyncs once for all of
+   * them. Any other message sends them immediately, and so does a call without `mayWait`.
+   */
+  flushDeferred(mayWait = true): void {
+    for (const out of this.#deferred) {
+      if (mayWait && this.#platform.now() - out.askedAt >= QUIET_MS) {
+        if (this.#stopPauses !== null && out.waiting.every(mayBeLate)) continue
+        this.#stopPauses ??= this.#platform.every(PAUSE_MS, () => this.#pauseEnded())
+      }
+      this.#deferred.delete(out)
+      this.#flush(out)
+    }
+  }
+
+  /** Another pause follows if messages have accumulated during this one. */
+  #pauseEnded(): void {
+    if (this.#deferred.size > 0) return this.flushDeferred(false)
+    this.#stopPauses?.()
+    this.#stopPauses = null
   }
 
   #flush(out: Outgoing): void {
@@ -118,6 +162,7 @@ export class PeerLinks {
   closeAll(reason: string): void {
     for (const id of [...this.#links.keys()]) this.close(id, reason)
     this.#deferred.clear()
+    this.#pauseEnded()
   }
 }
 

@@ -86,7 +86,7 @@ export class Replica implements RunningReplica {
     this.#options = { log, listener, snapshotEvery }
     this.#server = server
     this.#platform = platform
-    this.#links = new PeerLinks()
+    this.#links = new PeerLinks(platform)
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
     this.#turnBeganAt = this.#clock.now()
@@ -237,7 +237,7 @@ export class Replica implements RunningReplica {
    * Runs one turn. If much time has passed since the last turn, as after a sleep, the core is told
    * so before it gets the messages that arrived meanwhile. If `mayWait` is true, proposing this
    * turn's requests may be put off for one turn, so that the task dispatcher's reaction to them
-   * joins the same batch (see PreparedFeed).
+   * joins the same batch (see PreparedFeed), and a quiet follower's batch may wait (see PeerLinks).
    */
   #turn(mayWait = true): void {
     if (this.#ended) return
@@ -266,7 +266,7 @@ export class Replica implements RunningReplica {
       }
       if (this.#prepared.deliver() && mayWait) this.#scheduleTurn()
       else this.#endTurn(now)
-      this.#links.flushDeferred()
+      this.#links.flushDeferred(mayWait)
     } catch (error) {
       // An invariant is violated, here or in the state machine. The replica stops as in a crash:
       // its durable state is in the log.

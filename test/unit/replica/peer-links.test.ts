@@ -8,17 +8,19 @@ import type { Message } from '../../../src/zab/messages.ts'
 import { entry } from '../../conformance/txn-log.contract.ts'
 import { MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { helloOf, threeVoters } from './tabs.ts'
-import { during } from './virtual-time.ts'
+import { during, VirtualTime } from './virtual-time.ts'
 
 const REQUEST: Message = { kind: 'request', nonce: 1, requests: [] }
 const PROPOSAL: Message = { kind: 'proposal', nonce: 1, entries: [entry(1, 1)] }
 const COMMIT: Message = { kind: 'commit', nonce: 1, zxid: makeZxid(1, 1) }
 const EARLY_COMMIT: Message = { ...COMMIT, early: true }
+const PING: Message = { kind: 'ping', nonce: 1, token: 1, committed: makeZxid(1, 1), wanted: false }
 const INFORM: Message = { kind: 'inform', nonce: 1, entries: [entry(1, 1)] }
 
 /** A leader's links to the followers 2 and 3, whose last Commit was `commit`, and to observer 4. */
 function leaderAfter(commit: Message) {
-  const links = new PeerLinks()
+  const time = new VirtualTime()
+  const links = new PeerLinks(time.platform())
   const sent: string[] = []
   const end = (id: number) => ({ id: id as ReplicaId, about: aboutOf(helloOf(id as ReplicaId)) })
   for (const id of [2, 3, 4]) {
@@ -39,7 +41,15 @@ function leaderAfter(commit: Message) {
     links.flushBeforeWrite()
     return sent.splice(0)
   }
-  return { links, sent, toFollowers, propose }
+  /** What leaves in the whole turn of such a proposal. */
+  const write = (...asking: number[]): string[] => {
+    const first = propose(...asking)
+    toFollowers(commit)
+    links.flushBeforeWrite()
+    links.flushDeferred()
+    return [...first, ...sent.splice(0)]
+  }
+  return { time, links, sent, toFollowers, propose, write }
 }
 
 test('a follower that did not ask gets the proposal after the write, with its early Commit', () => {
@@ -59,6 +69,91 @@ test.each([
   ['the one that has asked is no quorum with the leader', COMMIT, [3]],
 ])('all followers get the proposal before the write if %s', (_, commit, asking) => {
   expect(leaderAfter(commit).propose(...asking)).toEqual(['2: proposal', '3: proposal'])
+})
+
+const TO_BOTH = ['3: proposal', '3: commit', '2: proposal, commit']
+const TO_ASKING = ['3: proposal', '3: commit']
+
+/** The same leader, after two writes of follower 3. The second one waits for follower 2. */
+function leaderInPause() {
+  const leader = leaderAfter(EARLY_COMMIT)
+  expect([leader.write(3), leader.write(3)]).toEqual([TO_BOTH, TO_ASKING])
+  return leader
+}
+
+test('a quiet follower gets the first write immediately, and then a batch every 20 ms', async () => {
+  const { time, sent, write } = leaderInPause()
+  await time.advance(19)
+  expect([...sent, ...write(3)]).toEqual(TO_ASKING)
+  await time.advance(1)
+  expect(sent).toEqual(['2: proposal, commit, proposal, commit'])
+  expect(write(3)).toEqual(TO_ASKING)
+  await time.advance(40)
+  expect(sent).toEqual(['2: proposal, commit'])
+  expect(write(3)).toEqual(TO_BOTH)
+})
+
+test('a follower gets each write immediately for a second after its own request', async () => {
+  const { time, write } = leaderAfter(EARLY_COMMIT)
+  write(2)
+  await time.advance(999)
+  expect([write(3), write(3)]).toEqual([TO_BOTH, TO_BOTH])
+  await time.advance(1)
+  expect([write(3), write(3)]).toEqual([TO_BOTH, TO_ASKING])
+})
+
+test.each([
+  ['the quiet follower asks', [2]],
+  ['the leader writes', []],
+  ['an observer asks', [4]],
+])('what has accumulated leaves before the next write if %s', (_, asking) => {
+  expect(leaderInPause().propose(...asking)).toContain('2: proposal, commit, proposal')
+})
+
+test('a ping does not wait for the end of a pause, because a sync may wait for its answer', () => {
+  const { links, sent } = leaderInPause()
+  links.send(2 as LinkId, PING)
+  links.flushBeforeWrite()
+  expect(sent).toEqual(['2: proposal, commit, ping'])
+})
+
+test('nothing waits for the end of a pause if the page is being closed', () => {
+  const { links, sent } = leaderInPause()
+  links.flushDeferred(false)
+  expect(sent).toEqual(['2: proposal, commit'])
+})
+
+test('a quiet follower lacks the last writes of another one only until the pause ends', async () => {
+  const { time, tabs } = await threeVoters()
+  const [, quiet, asking] = tabs
+  const client = asking.client()
+  await during(time, client.create('/a'))
+  await time.advance(2000)
+  for (const data of ['1', '2', '3']) await client.setData('/a', data)
+  expect(quiet.disk.last).toBeLessThan(asking.disk.last)
+  await time.advance(20)
+  expect(quiet.replica.peer.delivered).toBe(asking.disk.last)
+})
+
+test('a leader whose page is closed sends what has accumulated, although its successor is not ready', async () => {
+  const { time, tabs } = await threeVoters({ browser: 'one' })
+  const [leader, quiet, asking] = tabs
+  const client = asking.client()
+  await during(time, client.create('/a'))
+  await time.advance(2000)
+  for (const data of ['1', '2', '3']) await client.setData('/a', data)
+  // Without this follower's Ack of the next write, the leader does not hand over.
+  const { write } = MemoryTxnLog.prototype
+  vi.spyOn(MemoryTxnLog.prototype, 'write').mockImplementation(function (this: MemoryTxnLog, ...given) {
+    return this.recover().replica === asking.id ? new Promise(() => undefined) : write.apply(this, given)
+  })
+  onTestFinished(() => void vi.restoreAllMocks())
+  void client.setData('/a', '4').catch(() => undefined)
+  await time.advance(0)
+  expect(quiet.disk.last).toBeLessThan(leader.disk.last)
+  leader.replica.leave()
+  await time.advance(0)
+  expect(quiet.disk.last).toBe(leader.disk.last)
 })
 
 test('a write through a follower reaches the third disk immediately, although the two others hang', async () => {
