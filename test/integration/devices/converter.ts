@@ -12,6 +12,7 @@ const EXAMPLES = fileURLToPath(new URL('../../../examples', import.meta.url))
 
 const untilShown = (tab: Tab, text: RegExp): Promise<void> =>
   until(`the ${tab.device} shows ${text}`, 120_000, async () => {
+    // biome-ignore lint/performance/useDomNodeTextContent: the patterns need the line breaks
     const shown = await tab.evaluate(() => document.body.innerText)
     return text.test(shown) ? null : shown
   })
@@ -28,7 +29,9 @@ async function linkFrom(tab: Tab, button: string, label: RegExp): Promise<string
 /** Runs in the page. The photos have grain, so that each has about 300 kB. */
 async function choosePhotos(count: number): Promise<void> {
   const canvas = new OffscreenCanvas(1000, 750)
-  const pixels = Uint8ClampedArray.from({ length: 3e6 }, (_, at) => (at % 4 === 3 ? 255 : at / 15e3 + 40 * Math.random()))
+  const pixels = Uint8ClampedArray.from({ length: 3e6 }, (_, at) =>
+    at % 4 === 3 ? 255 : at / 15e3 + 40 * Math.random(),
+  )
   canvas.getContext('2d')?.putImageData(new ImageData(pixels, canvas.width), 0, 0)
   const jpeg = await canvas.convertToBlob({ type: 'image/jpeg', quality: 0.92 })
   const chosen = new DataTransfer()

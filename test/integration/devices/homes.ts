@@ -46,28 +46,33 @@ const connectionsOf = (tab: Tab): Promise<number> =>
   tab.evaluate(() => window.peerConnections.filter(({ connectionState }) => connectionState === 'connected').length)
 
 /** Makes the laptop and the phone members of one group, whose vote is at the signaling server. */
-const withHomes = (ground: Ground, firewall: Firewall, loss: number, run: (homes: Homes) => Promise<void>): Promise<void> =>
+const withHomes = (
+  ground: Ground,
+  firewall: Firewall,
+  loss: number,
+  run: (homes: Homes) => Promise<void>,
+): Promise<void> =>
   inThreeHomes(ground, firewall, loss, async (devices, { network }) => {
-      const [laptop, phone, guest] = (await Promise.all(devices.map((device) => device.open()))) as [Tab, Tab, Tab]
-      for (const tab of [laptop, phone, guest]) await tab.evaluate(prepare)
-      const invitation = await laptop.evaluate(
-        async (url: string) => {
-          window.keeper = await window.tabkeeper.Keeper.openGroup({
-            name: 'photos',
-            signaling: [url],
-            onInvitation: () => true,
-          })
-          return window.keeper.invitation()
-        },
-        signalUrl(network, 'server'),
-      )
-      await joinBy(phone, invitation)
-      await until('the vote at the server', 30_000, async () => {
-        const { voters, joint, devices } = await laptop.evaluate(() => window.keeper.inspect())
-        return !joint && voters.every((id) => devices?.[id]?.includes('server')) ? null : voters.join()
-      })
-      await run({ network, laptop, phone, guest })
-})
+    const [laptop, phone, guest] = (await Promise.all(devices.map((device) => device.open()))) as [Tab, Tab, Tab]
+    for (const tab of [laptop, phone, guest]) await tab.evaluate(prepare)
+    const invitation = await laptop.evaluate(
+      async (url: string) => {
+        window.keeper = await window.tabkeeper.Keeper.openGroup({
+          name: 'photos',
+          signaling: [url],
+          onInvitation: () => true,
+        })
+        return window.keeper.invitation()
+      },
+      signalUrl(network, 'server'),
+    )
+    await joinBy(phone, invitation)
+    await until('the vote at the server', 30_000, async () => {
+      const { voters, joint, devices } = await laptop.evaluate(() => window.keeper.inspect())
+      return !joint && voters.every((id) => devices?.[id]?.includes('server')) ? null : voters.join()
+    })
+    await run({ network, laptop, phone, guest })
+  })
 
 const joinBy = (tab: Tab, invitation: string): Promise<void> =>
   tab.evaluate(async (text: string) => {

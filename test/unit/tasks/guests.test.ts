@@ -6,10 +6,10 @@ import { type FromGuest, GuestChannel, type ToGuest } from '../../../src/tasks/g
 import { createLink, guestsPath, LINK } from '../../../src/tasks/guests/guest-links.ts'
 import { GuestRunner } from '../../../src/tasks/guests/guest-runner.ts'
 import type { GuestNetwork, GuestTerms } from '../../../src/tasks/guests/guest-types.ts'
-import { packResults } from '../../../src/tasks/values/guest-result.ts'
 import { NonRetryable } from '../../../src/tasks/task-error.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks, Handler } from '../../../src/tasks/task-types.ts'
+import { packResults } from '../../../src/tasks/values/guest-result.ts'
 import { PageExecutor } from '../../../src/tasks/worker/page-executor.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 
