@@ -1,3 +1,5 @@
+import type { FileContent } from './content.ts'
+
 /** A reference to one file in a task's input or result. It is stored in the task's record. */
 export interface FileRef {
   /** A random id. The file's metadata is in the znode `/tk/files/<id>`. */
@@ -83,7 +85,7 @@ export interface FileKeeper {
    * Rejects with TooLarge, QuotaExceeded (which reports the missing bytes), StorageFailed, Aborted,
    * or BadArguments if the content cannot be read.
    */
-  store(content: Blob, id: string, options?: StoreOptions): Promise<StoredRef>
+  store(content: FileContent, id: string, options?: StoreOptions): Promise<StoredRef>
   /**
    * Copies a stored file to another browser. Resolves with null if no other browser answers.
    * Rejects with QuotaExceeded, Aborted, or NoNode if this browser does not have the file.

@@ -1,6 +1,7 @@
 import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
+import { type FileContent, isBytesContent } from './content.ts'
 import { DIGEST_BYTES, type Hash, pieceCount, pieceSpan, release } from './pieces.ts'
 import type { FileStore } from './store.ts'
 
@@ -12,13 +13,13 @@ type Bytes = Uint8Array<ArrayBuffer>
 const READ_TOGETHER = 4
 
 /**
- * Copies a Blob into the store, in *pieces* of a fixed size, and returns the concatenated digests
+ * Copies content into the store, in *pieces* of a fixed size, and returns the concatenated digests
  * of the pieces. A copy is needed because a file that the user has picked may be changed or deleted
  * a moment later. It awaits `pause` between reads, so that the ensemble's writes take priority.
  */
 export async function copyIntoStore(
   id: string,
-  content: Blob,
+  content: FileContent,
   store: FileStore,
   hash: Hash,
   signal: AbortSignal,
@@ -62,10 +63,11 @@ export async function copyIntoStore(
   }
 }
 
-/** Returns the name of a File, or null for a plain Blob. */
-export const nameOf = (content: Blob): string | null => (content instanceof File ? content.name : null)
+/** Returns the name of a File, or null for other content. */
+export const nameOf = (content: FileContent): string | null => (content instanceof File ? content.name : null)
 
-async function readSlice(content: Blob, from: number, to: number): Promise<Bytes> {
+async function readSlice(content: FileContent, from: number, to: number): Promise<Bytes> {
+  if (isBytesContent(content)) return content.bytes.slice(from, to)
   const unreadable = (why: string, cause?: unknown): KeeperError => {
     const name = nameOf(content)
     const what = name === null ? 'The content' : `The file ${JSON.stringify(name)}`
@@ -78,7 +80,8 @@ async function readSlice(content: Blob, from: number, to: number): Promise<Bytes
     // Browsers report a folder like a missing file, but give it no media type.
     const missing = `it ${content.type === '' ? 'is a folder, or ' : ''}was moved or removed`
     const why = (error as Error).name === 'NotReadableError' ? 'it was changed or locked' : missing
-    throw unreadable(`${why} since it was chosen.`, error)
+    const other = nameOf(content) === null ? ", or the browser's space for Blobs is full" : ''
+    throw unreadable(`${why} since it was chosen${other}.`, error)
   }
   if (bytes.byteLength !== to - from) throw unreadable('it is shorter than it was.')
   return new Uint8Array(bytes)

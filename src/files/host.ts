@@ -19,6 +19,7 @@ import type {
   StoredRef,
   StoreOptions,
 } from './api.ts'
+import type { FileContent } from './content.ts'
 import { checkRoom, copyElsewhere, otherHolders } from './copies.ts'
 import { copyIntoStore, nameOf } from './copy-into-store.ts'
 import type { FileLink, FilePeer } from './file-link.ts'
@@ -144,7 +145,7 @@ export class FileHost implements FileKeeper {
   }
 
   /** Stores a new file in this browser, under an id that the caller has reserved. */
-  async store(content: Blob, id: string, options: StoreOptions = {}): Promise<StoredRef> {
+  async store(content: FileContent, id: string, options: StoreOptions = {}): Promise<StoredRef> {
     const { size, type } = content
     if (size > LIMITS.fileBytesMax) throw new KeeperError('TooLarge', tooLarge(size), { path: 'content' })
     const { hash, browser, clock } = this.#parts
@@ -196,7 +197,7 @@ export class FileHost implements FileKeeper {
    * file ids itself. The client commits the returned `ops` together with the task at `owner`. (This
    * is unrelated to a peer's `keep` request.) Remove when 0.3 is refused.
    */
-  async keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
+  async keep(content: FileContent, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
     const upload = await Upload.store(
       { client: this.#session(), files: this, random: this.#parts.random },
       content,

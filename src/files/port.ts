@@ -3,13 +3,13 @@ import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import { PendingCalls } from '../base/pending-calls.ts'
 import { abortError } from '../client/abort.ts'
 import type { FileKeeper, FileProgress, FileRef, OpenOptions, StoredRef } from './api.ts'
+import type { FileContent } from './content.ts'
 import type { FileHost, KeptFile } from './host.ts'
 import { decodeRecord, isFileId } from './records.ts'
 
 /*
  * RPC over a MessagePort, by which a page calls the `FileHost` in its worker. The FileHost stores
- * and fetches the files of tasks. A file's content is posted as a Blob, so its bytes are not
- * copied.
+ * and fetches the files of tasks. Large content is posted as a Blob, so its bytes are not copied.
  */
 
 /**
@@ -29,7 +29,7 @@ import { decodeRecord, isFileId } from './records.ts'
 type Call =
   | {
       readonly kind: 'keep'
-      readonly content: Blob
+      readonly content: FileContent
       readonly owner: string
       readonly id?: string
       readonly isFirst?: boolean

@@ -5,6 +5,7 @@ import { nonce, type Random } from '../recipes/context.ts'
 import { deleteEphemeral, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 import type { CopyOptions, FileKeeper, FileRef, KeepOptions } from './api.ts'
+import type { FileContent } from './content.ts'
 import { encodeRecord, FILES, recordPath, reservationPath } from './records.ts'
 
 export interface UploadParts {
@@ -43,7 +44,7 @@ export class Upload {
   /**
    * Reserves a new file id, and stores the content under it. Rejects as `FileKeeper.store` does.
    */
-  static async store(parts: UploadParts, content: Blob, options: KeepOptions): Promise<Upload> {
+  static async store(parts: UploadParts, content: FileContent, options: KeepOptions): Promise<Upload> {
     const { client, files, random } = parts
     const id = nonce(random)
     try {

@@ -3,9 +3,11 @@
 // files' metadata, and the serialized text of the value with a numbered placeholder (SentFile) for
 // each file. A file's `as` is its original type, such as `Blob` or `Uint8Array`. The text is JSON
 // if possible. Otherwise `markedText` prefixes it with `#`.
+
 import { utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { FileRef } from '../../files/api.ts'
+import { type FileContent, toBlob } from '../../files/content.ts'
 import { isBlob, pathOf, tagOf } from './binary.ts'
 import { type Binary, CopiedInput, SentFile } from './copier.ts'
 import { type FilePart, restoreFile, TEXT_FILE } from './file-part.ts'
@@ -25,7 +27,7 @@ import { fromText, type SentText, toText } from './value-text.ts'
 
 /** A file of a value that has not been stored yet. */
 export interface UnstoredFile extends Pick<FilePart, 'as' | 'modified' | 'path'> {
-  readonly content: Blob
+  readonly content: FileContent
   /** The file's path in the value, such as `input.photo`. */
   readonly place: string
 }
@@ -79,7 +81,7 @@ export class OutgoingValue {
   /** Returns the value as its receiver will see it. */
   async arriving(): Promise<unknown> {
     if (this.#plain !== null) return fromValue(this.#plain)
-    const files = this.files.map((file) => restoreFile({ ...file, name: nameOf(file.content) }, file.content))
+    const files = this.files.map((file) => restoreFile({ ...file, name: nameOf(file.content) }, toBlob(file.content)))
     return withFiles(this.#text, await Promise.all(files))
   }
 }
@@ -91,7 +93,7 @@ export class OutgoingValue {
 export const withFiles = (text: string, files: readonly unknown[]): unknown =>
   text === '' ? fromMarkedText(String(files.at(-1)), files) : fromText(text, files)
 
-const nameOf = (content: Partial<File>): string | null => content.name ?? null
+const nameOf = (content: FileContent): string | null => (content as Partial<File>).name ?? null
 
 /**
  * Serializes an input or result. Blobs are extracted, and sent as files. So is binary data, if it

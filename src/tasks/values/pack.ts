@@ -1,7 +1,9 @@
 // Writes and reads packs. A pack is one stored file with all inputs or all results of a batch, so
 // that the fixed cost of a file is paid once for each batch. It consists of the header's length (4
 // bytes, big-endian), the header in JSON, and the contents of the items' members.
-import { fromUtf8, utf8 } from '../../base/bytes.ts'
+
+import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
+import type { FileContent } from '../../files/content.ts'
 import { malformed } from '../records/fields.ts'
 import { isBlob } from './binary.ts'
 import { blobOf, decodeItem, type EncodedItem, isFileKind, itemOf, type Member } from './item.ts'
@@ -25,7 +27,7 @@ interface PackedMember extends Omit<Member, 'content'> {
 }
 
 /** Builds a pack. A Blob that several items share is written once. */
-export function packOf(first: Header['first'], items: readonly EncodedItem[]): Blob {
+export function packOf(first: Header['first'], items: readonly EncodedItem[]): FileContent {
   const positions = new Map<Member['content'], number>()
   let end = 0
   const place = ({ content, ...member }: Member): PackedMember => {
@@ -39,7 +41,10 @@ export function packOf(first: Header['first'], items: readonly EncodedItem[]): B
   const headerBytes = utf8(JSON.stringify(header))
   const length = new Uint8Array(LENGTH_BYTES)
   new DataView(length.buffer).setUint32(0, headerBytes.length)
-  return new Blob([length, headerBytes, ...positions.keys()])
+  const parts = [length, headerBytes, ...positions.keys()]
+  if (end > READ_BYTES_MAX || parts.some(isBlob)) return new Blob(parts)
+  const bytes = concat(parts as Uint8Array[])
+  return { bytes, size: bytes.length, type: '' }
 }
 
 /** A pack of inputs. All tasks into which a batch splits share it, and their ids select from it. */

@@ -3,6 +3,7 @@ import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import type { Clock } from '../../client/clock.ts'
 import type { FileProgress, StoreOptions } from '../../files/api.ts'
+import type { FileContent } from '../../files/content.ts'
 import { decodeRecord, encodeRecord, recordPath, reservationPath } from '../../files/records.ts'
 import { Upload, type UploadParts } from '../../files/upload.ts'
 import { dataOrNull, deleteEphemeral } from '../../recipes/nodes.ts'
@@ -15,7 +16,7 @@ type ProgressListener = (progress: FileProgress) => void
  * The shared files of each session, by Blob object. A Blob is immutable, so the same object always
  * has the same content.
  */
-const known = new WeakMap<ZnodeClient, WeakMap<Blob, SharedFile>>()
+const known = new WeakMap<ZnodeClient, WeakMap<FileContent, SharedFile>>()
 
 /**
  * The upload of one Blob, shared by all tasks of this session that have the Blob in their input. It
@@ -37,7 +38,7 @@ export class SharedFile {
    */
   copyTime = 0
   readonly #parts: SharingParts
-  readonly #content: Blob
+  readonly #content: FileContent
   /** Aborts when the last call has released the file. */
   #unused = new AbortController()
   #storing: Promise<Upload> | null = null
@@ -51,13 +52,13 @@ export class SharedFile {
    */
   #state: 'reserved' | 'named' | 'settled' = 'reserved'
 
-  private constructor(parts: SharingParts, content: Blob) {
+  private constructor(parts: SharingParts, content: FileContent) {
     this.#parts = parts
     this.#content = content
   }
 
   /** Returns the SharedFile for a Blob. Each call must be paired with a call of `release`. */
-  static use(parts: SharingParts, content: Blob): SharedFile {
+  static use(parts: SharingParts, content: FileContent): SharedFile {
     const files = known.get(parts.client) ?? new WeakMap()
     const file = files.get(content) ?? new SharedFile(parts, content)
     known.set(parts.client, files.set(content, file))

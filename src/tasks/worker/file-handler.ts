@@ -3,6 +3,7 @@ import { equalBytes } from '../../base/bytes.ts'
 import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Op } from '../../client/api.ts'
+import type { FileContent } from '../../files/content.ts'
 import { Upload } from '../../files/upload.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { untilGone } from '../../recipes/node-change.ts'
@@ -114,7 +115,7 @@ export async function storeResult(
   // Store each file in this browser, and copy it to a second one. Until the task's completion
   // refers to an upload, an ephemeral znode (its *reservation*) protects it from cleanup.
   const storing = new FileSteps(sent.files).each(task.signal, async (at, { signal }) => {
-    const upload = await Upload.store(parts, sent.files[at]?.content as Blob, { signal })
+    const upload = await Upload.store(parts, sent.files[at]?.content as FileContent, { signal })
     uploads[at] = upload
     await upload.copy({ signal, prefer: origin === undefined ? [] : [origin] })
   })

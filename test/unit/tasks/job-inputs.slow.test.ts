@@ -1,6 +1,7 @@
 // How a job takes its inputs, stores them in packs, ends, and reports on itself.
 
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from 'vitest'
+import { isBytesContent, toBlob } from '../../../src/files/content.ts'
 import { limitConcurrency } from '../../../src/files/limit-concurrency.ts'
 import { noRoom } from '../../../src/files/store.ts'
 import type { Job, MapOptions } from '../../../src/tasks/job-types.ts'
@@ -9,6 +10,7 @@ import { taskIds } from '../../../src/tasks/jobs/job-nodes.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks, TaskContext } from '../../../src/tasks/task-types.ts'
+import { restoreFile } from '../../../src/tasks/values/file-part.ts'
 import { encodeItem } from '../../../src/tasks/values/item.ts'
 import { toOutgoing } from '../../../src/tasks/values/outgoing.ts'
 import { packOf, readPack } from '../../../src/tasks/values/pack.ts'
@@ -84,9 +86,11 @@ describe('packs', () => {
     const property = fc.asyncProperty(fc.array(fc.oneof(part, fc.array(part))), async (some) => {
       const values = [...some, ...some.slice(0, 2)]
       const packed = await readPack(
-        packOf(
-          null,
-          values.map((value) => encodeItem('result', value)),
+        toBlob(
+          packOf(
+            null,
+            values.map((value) => encodeItem('result', value)),
+          ),
         ),
       )
       const alone = values.map((value) => toOutgoing('result', value, { bytes: 32_768, spills: true }).arriving())
@@ -95,12 +99,34 @@ describe('packs', () => {
     await fc.assert(property, { seed: 1, numRuns: 40 })
   })
 
+  test('a pack of typed arrays needs no Blob, because dead Blobs can fill the browser', async () => {
+    const values = [new Float32Array(10_000).fill(0.5), new Uint8Array(999).fill(7)]
+    const pack = packOf(
+      null,
+      values.map((value) => encodeItem('result', value)),
+    )
+    expect(isBytesContent(pack) && (await readPack(pack.bytes))).toEqual(values)
+  })
+
+  test('each kind of file is restored alike from its bytes and from a Blob', async () => {
+    const bytes = new TextEncoder().encode('grüße!, and the digests').subarray(0, 8)
+    const shown = async (value: unknown): Promise<unknown> =>
+      value instanceof Blob ? [(value as File).name, value.type, await value.text()] : value
+    for (const as of ['File', 'Blob', 'Text', 'ArrayBuffer', 'Float32Array']) {
+      const restore = (content: Blob | typeof bytes): Promise<unknown> =>
+        restoreFile({ as, name: 'a', modified: 1 }, content, 'text/plain').then(shown)
+      expect(await restore(bytes)).toStrictEqual(await restore(new Blob([bytes])))
+    }
+  })
+
   test('a pack may be longer than what is read at once', async () => {
     const values = [new File([new Uint8Array(9_000_000), 'end'], 'large'), new Int32Array(100).fill(3)]
     const [file, array] = (await readPack(
-      packOf(
-        null,
-        values.map((value) => encodeItem('result', value)),
+      toBlob(
+        packOf(
+          null,
+          values.map((value) => encodeItem('result', value)),
+        ),
       ),
     )) as [File, unknown]
     expect([file.name, await file.slice(9_000_000).text(), array]).toEqual(['large', 'end', values[1]])
