@@ -38,7 +38,7 @@ export async function measure({ kind, count, byHand }: Round): Promise<number> {
   if (byHand === undefined) {
     const began = performance.now()
     const job = await window.keeper.queue('q').map(kind, inputs)
-    results = await job.result()
+    results = await job.result({ timeout: 20_000 + 150 * count })
     took = performance.now() - began
     await job.delete()
   } else {

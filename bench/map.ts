@@ -132,9 +132,11 @@ async function devices(origin: string, [count = 2000]: readonly number[] = []): 
         }, KINDS)
         await (await stage.page(1)).evaluate(offer, { source, link })
       }
-      await page.evaluate(measure, { kind: 'copy' as const, count: WARM_UP })
-      const took = await page.evaluate(measure, { kind: 'copy' as const, count })
-      console.log(`copy, ${count} items, second browser as a ${second}, ${build} build: ${took.toFixed(2)} ms each`)
+      const copy = (items: number): Promise<number> => page.evaluate(measure, { kind: 'copy' as const, count: items })
+      const outcome = await copy(WARM_UP)
+        .then(() => copy(count))
+        .then((took) => `${took.toFixed(2)} ms each`, String)
+      console.log(`copy, ${count} items, second browser as a ${second}, ${build} build: ${outcome}`)
     }
   }
 }

@@ -50,7 +50,7 @@ export async function benchPoolFiles(): Promise<void> {
     console.log(`In four Chromiums, with ${100 * loss} % of packets lost${targets}:`)
     await withBrowserPool({ ...LINE, devices: 4, loss }, async (tabs, network) => {
       for (const worksAtOrigin of [true, false]) {
-        const job = { ...LINE, photos: loss === 0 ? 24 : 12, worksAtOrigin }
+        const job = { ...LINE, photos: 24, worksAtOrigin }
         const result = await runBrowserPhotos(tabs, network, `photos-${worksAtOrigin}`, job)
         const writes = `${Math.round(result.busyWrite)} ms, and ${Math.round(result.idleWrite)} ms on idle links`
         console.log(`${lineOf(job, result)}\n      a write took ${writes} (p95); ${result.lostSessions} sessions lost`)
