@@ -56,7 +56,10 @@ export function partOfBatch(
 const RECORD_BYTES: number = 32 * 1024
 
 /** Serializes the results of a batch, which a ResultBudget has limited. */
-export function resultsToOutgoing(items: readonly EncodedItem[], canPack: boolean): OutgoingValue {
+export async function resultsToOutgoing(
+  items: readonly EncodedItem[],
+  canPack: Promise<boolean>,
+): Promise<OutgoingValue> {
   const texts = items.map(({ text }) => text)
   if (texts.every((text) => text !== null && isJsonText(text)))
     return jsonToOutgoing('result', `[${texts}]`, RECORD_BYTES)
@@ -66,7 +69,7 @@ export function resultsToOutgoing(items: readonly EncodedItem[], canPack: boolea
     items.reduce((sum, { bytes }) => sum + bytes, 0) > RECORD_BYTES / 2 ||
     // One text cannot have both this key and a value that JSON lacks.
     texts.some((text) => text?.includes('"__proto__"'))
-  if (canPack && needsPack) return packToOutgoing('result', null, items)
+  if (needsPack && (await canPack)) return packToOutgoing('result', null, items)
   // The last result may exceed the budget by as much as a single task's result has.
   const bytes = RECORD_BYTES + (members.length > 0 ? 2 * RESULTS_METADATA_BYTES : 0)
   return toOutgoing('result', items.map(decodeItem), { bytes, spills: true })

@@ -7,6 +7,7 @@
  */
 import { debug } from '../../base/debug.ts'
 import type { Op } from '../../client/api.ts'
+import { sleep } from '../../recipes/deadline.ts'
 import { inputsOf, mayPackResults, partOfBatch, resultsToOutgoing } from '../jobs/batch-values.ts'
 import { needBuckets } from '../nodes.ts'
 import { isInstance } from '../records/failure.ts'
@@ -31,6 +32,11 @@ const BATCH_MS = 300
  * slow item could distort the estimated time per item, and cause many tiny tasks.
  */
 const PARTS_MAX = 32
+/**
+ * How long a batch waits to learn whether it may pack its results, in milliseconds. Those reads wait
+ * behind the session's writes, so a remote worker starts with the budget of unpacked results.
+ */
+const PACK_ANSWER_MS = 20
 
 export class BatchRun implements ItemSink {
   readonly #run: ActiveRun
@@ -41,7 +47,7 @@ export class BatchRun implements ItemSink {
   #unstorable: FailedItem | undefined
   /** The lines that were logged since the latest item was reported to begin. */
   #log: readonly string[] = []
-  #canPack = false
+  #canPack = Promise.resolve(false)
   /** How long the items took, in milliseconds. */
   #took = 0
 
@@ -68,7 +74,8 @@ export class BatchRun implements ItemSink {
     const { queue, paths, record, timer } = this.#run
     const { prefix, first } = this.#range
     this.#inputs = inputsOf(this.#range, input)
-    this.#canPack = await mayPackResults(queue, paths, record)
+    this.#canPack = mayPackResults(queue, paths, record)
+    const canPack = await Promise.race([this.#canPack, sleep(queue.clock, PACK_ANSWER_MS).then(() => false)])
     const inputs = this.#inputs.slice(0, runner.itemsMax)
     const items = {
       inputs,
@@ -77,7 +84,7 @@ export class BatchRun implements ItemSink {
       first,
       budget: BATCH_MS,
       isTimed: record.timeout > 0,
-      canPack: this.#canPack,
+      canPack,
     }
     const log = (line: string): void => {
       this.#log = withLine(this.#log, line)
@@ -182,7 +189,7 @@ export class BatchRun implements ItemSink {
     const run = this.#run
     const progress = this.#results.length
     const storing = { ...run, task: { ...run.task, signal: run.ending.lost } }
-    const done = await completion(storing, resultsToOutgoing(this.#results, this.#canPack), ops, times)
+    const done = await completion(storing, await resultsToOutgoing(this.#results, this.#canPack), ops, times)
     return {
       ...done,
       record: (before) => done.record({ ...before, progress, fails: before.fails + Number(isFailure) }),

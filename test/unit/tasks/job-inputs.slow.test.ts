@@ -155,6 +155,12 @@ describe('packs', () => {
     expect(await tabs.until(task.result())).toBe('MarshallingError')
   })
 
+  test('a batch runs without waiting to learn whether it may pack its results', async () => {
+    vi.spyOn(here.tab.host, 'hasOlderTab').mockReturnValue(new Promise(() => undefined))
+    await work()
+    expect(await tabs.until((await map(numbers(100))).result())).toEqual(numbers(100))
+  })
+
   test('a worker of 0.4 that is open completes a job of files alone', async () => {
     await work(await oldPage())
     expect(await numbersIn(await tabs.until((await map(photos(40))).result()))).toEqual(numbers(40))
