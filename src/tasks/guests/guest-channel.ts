@@ -2,6 +2,8 @@
 // that only runs the tasks that the member sends it).
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
+import type { Clock } from '../../client/clock.ts'
+import { SendWindow } from '../../files/send-window.ts'
 import { binaryOf, isBlob, pathOf, tagOf, withPath } from '../values/binary.ts'
 import type { Binary } from '../values/copier.ts'
 
@@ -164,6 +166,7 @@ async function restore(
 export class GuestChannel<In, Out> {
   readonly #pipe: FramePipe
   readonly #listener: ChannelListener<In>
+  readonly #clock: Clock
   #isOpen = true
   /** Set while a body is being sent. Later messages wait for it. */
   #sending: Promise<void> | null = null
@@ -171,7 +174,11 @@ export class GuestChannel<In, Out> {
    * Set while a received parcel is being restored. Later messages wait for it, to keep the order.
    */
   #delivering: Promise<void> | null = null
-  #unacknowledged = 0
+  /** The unacknowledged chunks, oldest first. `inFlight` is in bytes, and includes the chunk. */
+  readonly #unacknowledged: { readonly sentAt: number; readonly inFlight: number }[] = []
+  /** Keeps a slow uplink's queue short, because the member's writes wait in the same queue. */
+  readonly #window = new SendWindow()
+  #leastRoundTrip = Number.POSITIVE_INFINITY
   /** Resumes `#sendBody` when it waits for an acknowledgement. */
   #wake = (): void => undefined
   /** The message whose body is arriving. */
@@ -179,8 +186,9 @@ export class GuestChannel<In, Out> {
   /** Set whenever a frame arrives. The owner clears it periodically to detect silence. */
   wasHeard = true
 
-  constructor(pipe: FramePipe, listener: ChannelListener<In>) {
+  constructor(pipe: FramePipe, clock: Clock, listener: ChannelListener<In>) {
     this.#pipe = pipe
+    this.#clock = clock
     this.#listener = listener
     pipe.onclose = () => this.#end('the connection has closed', false)
     pipe.onframe = (frame) => {
@@ -249,14 +257,25 @@ export class GuestChannel<In, Out> {
     for (let at = 0; body !== null && at < body.size && this.#isOpen; at += WINDOW * CHUNK_BYTES) {
       const piece = new Uint8Array(await body.slice(at, at + WINDOW * CHUNK_BYTES).arrayBuffer())
       for (let from = 0; from < piece.length; from += CHUNK_BYTES) {
-        while (this.#unacknowledged >= WINDOW && this.#isOpen)
+        while (this.#unacknowledged.length >= Math.min(WINDOW, this.#window.bytes / CHUNK_BYTES) && this.#isOpen)
           await new Promise<void>((resolve) => {
             this.#wake = resolve
           })
-        this.#unacknowledged += 1
+        const inFlight = (this.#unacknowledged.length + 1) * CHUNK_BYTES
+        this.#unacknowledged.push({ sentAt: this.#clock.now(), inFlight })
         this.#write(PACKET.body, piece.subarray(from, from + CHUNK_BYTES))
       }
     }
+  }
+
+  #acknowledged(): void {
+    const chunk = this.#unacknowledged.shift()
+    if (chunk === undefined) throw new Error('an acknowledgement of nothing')
+    const now = this.#clock.now()
+    const base = Math.min(this.#leastRoundTrip, now - chunk.sentAt)
+    this.#leastRoundTrip = base
+    this.#window.sample({ base, delay: now - chunk.sentAt - base, inFlight: chunk.inFlight }, now)
+    this.#wake()
   }
 
   /** Splits a frame into packets, and handles each. Throws if the peer breaks the protocol. */
@@ -268,7 +287,7 @@ export class GuestChannel<In, Out> {
       at = end
       if (kind === PACKET.head && content.length <= HEAD_BYTES_MAX) this.#begin(JSON.parse(fromUtf8(content)))
       else if (kind === PACKET.body) this.#add(content)
-      else if (kind === PACKET.ack && this.#unacknowledged-- > 0) this.#wake()
+      else if (kind === PACKET.ack) this.#acknowledged()
       else if (kind === PACKET.ping) this.#listener.pinged?.()
       else throw new Error('an unknown packet')
     }

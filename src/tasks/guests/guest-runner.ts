@@ -86,7 +86,7 @@ export class GuestRunner {
     this.ended = new Promise((resolve) => {
       this.#resolve = resolve
     })
-    this.#channel = new GuestChannel(pipe, {
+    this.#channel = new GuestChannel(pipe, parts.clock, {
       announced: () => undefined,
       received: (message, parcel) => this.#received(message, parcel),
       // The heartbeat is an answer and has no timer, because hidden pages throttle timers.

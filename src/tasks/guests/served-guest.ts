@@ -136,7 +136,7 @@ export class ServedGuest implements Executor {
       ended: null,
     }
     this.#stopTimer = parts.clock.after(HELLO_WITHIN, () => void this.drop('it sent no hello in time'))
-    this.#channel = new GuestChannel(pipe, {
+    this.#channel = new GuestChannel(pipe, parts.clock, {
       announced: (message, textBytes, bytes) => this.#announced(message, textBytes, bytes),
       received: (message, parcel) => this.#received(message, parcel),
       closed: (reason, isViolation) => (isViolation ? this.#punish(`it has sent ${reason}`) : this.#lose(reason)),

@@ -49,7 +49,7 @@ async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQu
   ): Promise<string> =>
     new Promise((resolve) => {
       const pipe = connect()
-      const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel<ToGuest, FromGuest>(pipe, {
+      const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel<ToGuest, FromGuest>(pipe, tab.clock, {
         announced: () => undefined,
         received: (message) =>
           message.kind === 'run' ? act(message, channel, pipe) : message.kind === 'bye' && resolve(message.reason),
