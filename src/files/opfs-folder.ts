@@ -1,4 +1,5 @@
 import { swallow } from '../base/debug.ts'
+import { keepReachable } from '../base/keep-reachable.ts'
 import type { Folder, OpenFile, ReadableFile } from './folder-store.ts'
 
 /** How many bytes this origin may still store. */
@@ -28,7 +29,7 @@ async function reading<T>(
   read: (opened: FileSystemSyncAccessHandle) => T,
 ): Promise<T | null> {
   const open = file.createSyncAccessHandle as (options: typeof READ_ONLY) => Promise<FileSystemSyncAccessHandle>
-  const opened = await open.call(file, READ_ONLY).catch(swallow(null))
+  const opened = await keepReachable(file, () => open.call(file, READ_ONLY)).catch(swallow(null))
   try {
     return opened && read(opened)
   } finally {
@@ -130,7 +131,9 @@ export async function privateFolder(path: readonly string[]): Promise<Folder | n
   return {
     find: (name) => inside<ReadableFile | null>(null, async (here) => readable(await here.getFileHandle(name))),
     open: (name): Promise<OpenFile> =>
-      inFolder(true, async (here) => (await here.getFileHandle(name, { create: true })).createSyncAccessHandle()),
+      inFolder(true, async (here) =>
+        keepReachable(await here.getFileHandle(name, { create: true }), (file) => file.createSyncAccessHandle()),
+      ),
     remove: (name) => inside(undefined, (here) => here.removeEntry(name)),
     files: () =>
       inside([], async (here) => {

@@ -3,6 +3,7 @@
 
 import { swallow } from '../base/debug.ts'
 import { type EnsembleId, isReplicaId } from '../base/ids.ts'
+import { keepReachable } from '../base/keep-reachable.ts'
 import { storageFailed } from './database.ts'
 import type { Identity } from './names.ts'
 
@@ -80,7 +81,7 @@ export const OPFS: JournalFiles = {
     const file = await (await root()).getFileHandle(nameOf(identity), { create: true })
     const { size, lastModified } = await file.getFile()
     if (size === 0) {
-      const handle = await file.createSyncAccessHandle()
+      const handle = await keepReachable(file, () => file.createSyncAccessHandle())
       handle.write(new Uint8Array(1))
       handle.close()
     }
@@ -88,7 +89,7 @@ export const OPFS: JournalFiles = {
     // from growing if the clock was set back.
     const age = size === 0 ? 0 : Math.max(0, Date.now() - lastModified)
     if (size <= 1 && age < NAMED_AFTER_MS) await pause(NAMED_AFTER_MS - age)
-    const handle = await file.createSyncAccessHandle()
+    const handle = await keepReachable(file, () => file.createSyncAccessHandle())
     // In older browsers `flush` is asynchronous and returns a promise. The journal needs a
     // synchronous flush.
     if ((handle.flush() as unknown) !== undefined) {

@@ -7,6 +7,7 @@
 
 import { swallow } from '../base/debug.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
+import { keepReachable } from '../base/keep-reachable.ts'
 import { randomReplica } from '../base/random-replica.ts'
 import { answered, journalsOf, NAMED_AFTER_MS, nameOf, root, USED_BYTES } from './journal-files.ts'
 
@@ -38,7 +39,7 @@ async function sparesOf(ensemble: EnsembleId): Promise<Spare[]> {
 
 /** Writes durably to an empty file or a spare. Rejects if a replica has taken the file meanwhile. */
 async function store(file: FileSystemFileHandle, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
-  const handle = await file.createSyncAccessHandle()
+  const handle = await keepReachable(file, () => file.createSyncAccessHandle())
   try {
     if (handle.getSize() >= USED_BYTES) throw new Error('the journal is taken')
     if (handle.write(bytes) < bytes.length) throw new Error('the disk is full')

@@ -1,6 +1,8 @@
 // Checks that the browser has space for the second copy of the tree that `changeSecret` writes.
+
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
+import { keepReachable } from '../../base/keep-reachable.ts'
 
 export interface SpaceNeeded {
   /** The estimated size of the copy, in bytes. */
@@ -44,7 +46,8 @@ async function allocate(bytes: number): Promise<void> {
   await navigator.locks.request(PROBE_FOLDER, async () => {
     try {
       const folder = await root.getDirectoryHandle(PROBE_FOLDER, { create: true })
-      const stream = await (await folder.getFileHandle('probe', { create: true })).createWritable()
+      const file = await folder.getFileHandle('probe', { create: true })
+      const stream = await keepReachable(file, () => file.createWritable())
       await stream.truncate(bytes).finally(() => stream.abort().catch(swallow()))
     } finally {
       await root.removeEntry(PROBE_FOLDER, { recursive: true }).catch(swallow())
