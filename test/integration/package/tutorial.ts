@@ -35,7 +35,7 @@ async function twoDevices(browser: Browser, url: string): Promise<void> {
   await convert(3, computer, phone)
   await computer.close()
   await convert(2, phone)
-  await expect(phone.locator('figure')).toHaveText([' by a phone', ' by a phone'])
+  await expect(phone.locator('figure')).toHaveText([/by a phone \w{4}/, /by a phone \w{4}/])
   await phone.close()
 }
 
