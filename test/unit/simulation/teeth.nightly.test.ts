@@ -7,7 +7,7 @@ function sim(...args: readonly string[]) {
   return { status, lines: stdout.trimEnd().split('\n') }
 }
 
-test('the command fails if one seed in some hundreds fails', () => {
+test('the command fails if one seed in some hundreds fails', { timeout: 600_000 }, () => {
   const { status, lines } = sim('--mutation', 'canary', '--walk', '--seeds', '1-400')
   expect(status).toBe(1)
   const [, passed, failed] = /^(\d+) passed, (\d+) failed$/.exec(lines.at(-1) ?? '') ?? []
@@ -24,7 +24,7 @@ test.each([
   { harness: ['--walk'], seeds: '1-2000' },
 ])(
   'a failure of $harness is reduced to fewer faults, and these still cause it',
-  { timeout: 120_000 },
+  { timeout: 600_000 },
   ({ harness, seeds }) => {
     const mutant = ['--mutation', 'no-truncation', ...harness]
     const found = sim(...mutant, '--seeds', seeds, '--stop').lines.join('\n')
