@@ -121,9 +121,9 @@ export class ReopeningTab implements Backend {
   }
   /** The copies of old trees that the replica has saved before it replaced its data. */
   readonly copies: SetAsideCopies = {
-    copies: () => this.#now((tab) => tab.copies.copies()),
-    answerFromCopy: (...read) => this.#now((tab) => tab.copies.answerFromCopy(...read)),
-    removeCopy: (id) => this.#now((tab) => tab.copies.removeCopy(id)),
+    copies: () => this.#lasting((tab) => tab.copies.copies()),
+    answerFromCopy: (...read) => this.#lasting((tab) => tab.copies.answerFromCopy(...read)),
+    removeCopy: (id) => this.#lasting((tab) => tab.copies.removeCopy(id)),
   }
 
   get files(): FileKeeper {
@@ -148,7 +148,7 @@ export class ReopeningTab implements Backend {
   }
 
   inspect(): ReturnType<Backend['inspect']> {
-    return this.#now((tab) => tab.inspect())
+    return this.#lasting((tab) => tab.inspect())
   }
 
   reconfig(voters: readonly ReplicaId[]): Promise<unknown> {
@@ -160,7 +160,7 @@ export class ReopeningTab implements Backend {
   }
 
   invitation(role: 'member' | 'client'): Promise<Invitation> {
-    return this.#now((tab) => tab.invitation(role))
+    return this.#lasting((tab) => tab.invitation(role))
   }
 
   stepDown(): Promise<void> {
