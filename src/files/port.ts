@@ -18,7 +18,8 @@ import { decodeRecord, isFileId } from './records.ts'
  * - `keep` stores a file in the worker's browser under `id`. `isFirst` marks the ensemble's first
  *   file.
  * - `copy` copies a file to a second browser, if possible to one of those in `prefer`.
- * - `open` and `read` return a file, and fetch it if necessary. `has` checks whether it is stored.
+ * - `open` returns a file, and fetches it if necessary. With `takesBytes`, which older releases
+ *   ignore, it may return the file's bytes. `has` checks whether it is stored.
  * - `drop` deletes a newly stored file, unless a task refers to it.
  *
  * A thin client (a page without a replica) calls the worker of another page, which may run a
@@ -36,7 +37,7 @@ type Call =
       readonly isInput?: boolean
     }
   | { readonly kind: 'copy'; readonly ref: FileRef; readonly prefer: readonly string[] }
-  | { readonly kind: 'open' | 'read' | 'has'; readonly ref: FileRef }
+  | { readonly kind: 'open' | 'has'; readonly ref: FileRef; readonly takesBytes?: true }
   | { readonly kind: 'drop'; readonly id: string }
   | { readonly kind: 'hasOlderTab' }
 
@@ -121,7 +122,7 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
     hasOlderTab: () => ask<boolean>({ kind: 'hasOlderTab' }).catch(swallow(true)),
     has: (ref) => ask({ kind: 'has', ref }),
     open: (ref, options) => ask({ kind: 'open', ref }, options),
-    read: (ref, options) => ask({ kind: 'read', ref }, options),
+    read: (ref, options) => ask({ kind: 'open', ref, takesBytes: true }, options),
     end(why) {
       over = why
       port.close()
@@ -175,9 +176,7 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
       return host.hasOlderTab()
     case 'has':
       return host.has(call.ref)
-    case 'read':
-      return host.read(call.ref, options)
     default:
-      return host.open(call.ref, options)
+      return call.takesBytes ? host.read(call.ref, options) : host.open(call.ref, options)
   }
 }
