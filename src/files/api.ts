@@ -110,7 +110,8 @@ export interface FileKeeper {
   open(ref: FileRef, options?: OpenOptions): Promise<File>
   /**
    * Like `open`, but may return the bytes of a small file, which the caller then owns. That is
-   * faster, because each new Blob is a blocking call to the browser's process.
+   * faster, because each new Blob is a blocking call to the browser's process. Only a store that has
+   * this method accepts other content than a Blob.
    */
   read?(ref: FileRef, options?: OpenOptions): Promise<File | Uint8Array<ArrayBuffer>>
 }

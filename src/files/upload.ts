@@ -5,7 +5,7 @@ import { nonce, type Random } from '../recipes/context.ts'
 import { deleteEphemeral, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 import type { CopyOptions, FileKeeper, FileRef, KeepOptions } from './api.ts'
-import type { FileContent } from './content.ts'
+import { type FileContent, toBlob } from './content.ts'
 import { encodeRecord, FILES, recordPath, reservationPath } from './records.ts'
 
 export interface UploadParts {
@@ -49,7 +49,8 @@ export class Upload {
     const id = nonce(random)
     try {
       const isFirst = await reserve(client, id, options.signal)
-      const { ref, holders } = await files.store(content, id, { ...options, isFirst })
+      const accepted = files.read === undefined ? toBlob(content) : content
+      const { ref, holders } = await files.store(accepted, id, { ...options, isFirst })
       // COMPAT(0.3): A replica of release 0.3 ignores `id` and reserves another id itself. The
       // reservation made above is then not needed. Remove when 0.3 is refused.
       if (ref.id !== id) await deleteEphemeral(client, reservationPath(id))

@@ -1,6 +1,5 @@
 import { KeeperError } from '../base/errors.ts'
 import type { FileKeeper, FileRef, StoredRef } from '../files/api.ts'
-import { type FileContent, toBlob } from '../files/content.ts'
 
 /**
  * The file store of a TestEnsemble, the in-memory ensemble for an application's tests. It keeps the
@@ -10,8 +9,7 @@ export class MemoryFiles implements FileKeeper {
   readonly browser = 'test'
   readonly #files = new Map<string, Blob>()
 
-  async store(given: FileContent, id: string): Promise<StoredRef> {
-    const content = toBlob(given)
+  async store(content: Blob, id: string): Promise<StoredRef> {
     const { size, type } = content
     this.#files.set(id, content)
     const name = 'name' in content ? String(content.name) : null

@@ -4,7 +4,6 @@ import { LIMITS } from '../../base/limits.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
 import type { Copy, CopyOptions, FileKeeper, FileRef, OpenOptions, StoredRef, StoreOptions } from '../../files/api.ts'
-import { type FileContent, toBlob } from '../../files/content.ts'
 import { filesBehind } from '../../files/port.ts'
 import { BlobChannel, unreadable } from './blob-channel.ts'
 
@@ -35,11 +34,11 @@ export class ThinClientFiles implements FileKeeper {
     this.#present = this.#next()
   }
 
-  async store(content: FileContent, id: string, options: StoreOptions = {}): Promise<StoredRef> {
+  async store(content: Blob, id: string, options: StoreOptions = {}): Promise<StoredRef> {
     const { size } = content
     if (size > LIMITS.fileBytesMax)
       throw new KeeperError('TooLarge', `a file may have 1 GiB, and this has ${size} bytes`)
-    return this.#ask((files) => files.store(toBlob(content), id, options), options.signal)
+    return this.#ask((files) => files.store(content, id, options), options.signal)
   }
 
   async copy(ref: FileRef, options: CopyOptions = {}): Promise<Copy | null> {
