@@ -65,6 +65,8 @@ export class StripedChannel implements ByteChannel {
   /** The unacknowledged chunks by offset, oldest first, and the size of their content. */
   readonly #chunks = new Map<number, Chunk>()
   #chunkBytes = 0
+  /** Buffers of acknowledged chunks are reused, because the garbage collector lets 64 MiB pile up. */
+  readonly #freeBuffers: ArrayBuffer[] = []
   /** The received chunks that wait for earlier bytes, by offset. */
   readonly #early = new Map<number, Uint8Array>()
   /** The content of the frame that is being reassembled. */
@@ -116,8 +118,11 @@ export class StripedChannel implements ByteChannel {
     if (this.#chunks.size === 0 && this.#choose() === this.#spare) return this.#parts.main.send(frame)
     this.#chunkBytes += frame.length
     for (let at = 0; at < frame.length; at += CHUNK_BYTES) {
-      const bytes = concat([new Uint8Array(HEADER_BYTES), frame.subarray(at, at + CHUNK_BYTES)])
-      new DataView(bytes.buffer).setFloat64(0, offset + at)
+      const content = frame.subarray(at, at + CHUNK_BYTES)
+      const buffer = this.#freeBuffers.pop() ?? new ArrayBuffer(HEADER_BYTES + CHUNK_BYTES)
+      const bytes = new Uint8Array(buffer, 0, HEADER_BYTES + content.length)
+      bytes.set(content, HEADER_BYTES)
+      new DataView(buffer).setFloat64(0, offset + at)
       bytes[OFFSET_BYTES] = Number(at + CHUNK_BYTES >= frame.length)
       const chunk = { bytes, end: this.#sent, sentAt: 0 }
       this.#chunks.set(offset + at, chunk)
@@ -142,6 +147,7 @@ export class StripedChannel implements ByteChannel {
   #remove(id: string): void {
     const lane = this.#lanes.get(id)
     this.#lanes.delete(id)
+    this.#freeBuffers.length = 0
     for (const chunk of this.#chunks.values()) if (chunk.lane === lane) this.#place(chunk)
   }
 
@@ -158,7 +164,7 @@ export class StripedChannel implements ByteChannel {
     chunk.lane = this.#choose(chunk.lane)
     chunk.lane.load += 1
     chunk.sentAt = this.#parts.now()
-    put(chunk.lane.channel, chunk.bytes.buffer)
+    put(chunk.lane.channel, chunk.bytes)
   }
 
   #receive(lane: Lane, data: ArrayBuffer): void {
@@ -195,6 +201,7 @@ export class StripedChannel implements ByteChannel {
     if (chunk === undefined) return
     const now = this.#parts.now()
     this.#chunks.delete(offset)
+    this.#freeBuffers.push(chunk.bytes.buffer)
     this.#chunkBytes -= chunk.bytes.length - HEADER_BYTES
     this.#meanMs += (now - chunk.sentAt - this.#meanMs) / 50
     // The oldest chunk holds up all others at the receiver, so it is repeated on another lane.
@@ -224,7 +231,7 @@ export class StripedChannel implements ByteChannel {
   }
 }
 
-function put(channel: RTCDataChannel, data: string | ArrayBuffer): void {
+function put(channel: RTCDataChannel, data: string | BufferSource): void {
   try {
     channel.send(data as ArrayBuffer)
   } catch {

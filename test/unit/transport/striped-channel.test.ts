@@ -10,7 +10,10 @@ class End {
   readonly inFlight: ArrayBuffer[] = []
   onmessage = (_: { readonly data: unknown }): void => undefined
   other: End = this
-  send(data: ArrayBuffer): void {
+  /** The distinct buffers from which messages were sent. */
+  readonly sources = new Set<ArrayBufferLike>()
+  send(data: ArrayBuffer | Uint8Array): void {
+    this.sources.add(ArrayBuffer.isView(data) ? data.buffer : data)
     this.inFlight.push(new Uint8Array(data).slice().buffer)
   }
   deliver(at = 0): void {
@@ -84,6 +87,18 @@ test('a chunk on a stalled lane is repeated on another', () => {
   clock.now += 1000
   for (const end of [...working, ...working]) end.deliver()
   expect(sides[1].received.map(({ length }) => length)).toEqual([8000])
+})
+
+test('the memory for chunks depends on the bytes in flight, and not on the size of the file', () => {
+  const { sides } = link()
+  const lane = cable()
+  for (const [i, { port }] of sides.entries()) port.onmessage({ data: { id: 0, channel: lane[i] } })
+  for (let i = 0; i < 100; i++) {
+    sides[0].channel.send(new Uint8Array(8000))
+    for (const end of [...lane, ...lane]) end.deliver()
+  }
+  expect(sides[1].received).toHaveLength(100)
+  expect(lane[0].sources.size).toBe(2)
 })
 
 test.each([
