@@ -1,15 +1,31 @@
-import { type AddressInfo, createServer } from 'node:net'
+import { randomInt } from 'node:crypto'
+import { createServer } from 'node:net'
 
 export const HOST = '127.0.0.1'
 
 /**
- * Free ports of the loopback address. All are kept open until all are known, so that no two are the
- * same.
+ * These ports lie below the ephemeral range. The system would give an ephemeral port to any other
+ * socket before its server has started, or while that restarts.
  */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  await Promise.all(servers.map((server) => new Promise<void>((resolve) => server.listen(0, HOST, resolve))))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
+const RANGE = [11_000, 32_768] as const
+const ATTEMPTS_MAX = 100
+const tried = new Set<number>()
+
+const isFree = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const server = createServer().once('error', () => resolve(false))
+    server.listen(port, HOST, () => server.close(() => resolve(true)))
+  })
+
+/** Resolves with a free port of the loopback address, which no earlier call has returned. */
+export async function freePort(): Promise<number> {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const port = randomInt(...RANGE)
+    if (tried.has(port)) continue
+    tried.add(port)
+    if (await isFree(port)) return port
+  }
+  throw new Error(`None of ${ATTEMPTS_MAX} random ports of ${HOST} was free.`)
 }
+
+export const freePorts = (count: number): Promise<number[]> => Promise.all(Array.from({ length: count }, freePort))
