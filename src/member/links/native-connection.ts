@@ -64,6 +64,12 @@ export const nativeConnectionsBy =
      * The ICE candidates that arrived before the remote description. Null once that has arrived.
      */
     let early: Candidate[] | null = []
+    /**
+     * The local candidates, until the remote description has been applied. libdatachannel starts
+     * ICE before it stores the description's fingerprint. A peer that already knew an address could
+     * run the DTLS handshake in between, and its certificate would be rejected.
+     */
+    const unsent: Negotiation[] = []
     let open = true
     let steps = 0
     const end = (reason: string): void => {
@@ -85,6 +91,7 @@ export const nativeConnectionsBy =
       if (step.type === 'offer') connection.setLocalDescription('answer')
       for (const candidate of early ?? []) add(candidate)
       early = null
+      for (const candidate of unsent.splice(0)) onsignal(candidate)
     }
     const channelOf = ({ label, id }: { readonly label: string; readonly id: number }): RTCDataChannel => {
       const options = { negotiated: true, id } as const
@@ -97,7 +104,9 @@ export const nativeConnectionsBy =
     })
     connection.onLocalCandidate((line, sdpMid) => {
       const candidate = line.replace(/^a=/, '')
-      if (open) onsignal({ type: 'candidate', candidate: { candidate, sdpMid, sdpMLineIndex: 0 } })
+      const step: Negotiation = { type: 'candidate', candidate: { candidate, sdpMid, sdpMLineIndex: 0 } }
+      if (early !== null) unsent.push(step)
+      else if (open) onsignal(step)
     })
     connection.onStateChange((state) => {
       if (open && state === 'connected') {

@@ -75,6 +75,30 @@ test(
   PATIENCE_MS,
 )
 
+test(
+  'the initiator reveals no address before it has applied the answer',
+  async () => {
+    const sent: Negotiation[] = []
+    const replies: Negotiation[] = []
+    const b = side(false, (step) => replies.push(step))
+    const a = side(true, (step) => {
+      sent.push(step)
+      b.pair.signal(step)
+    })
+    const ready = Promise.all([a, b].map(({ channels }) => opened(channels.control)))
+    // The initiator began to gather candidates first, so it has some when the other side has.
+    await expect
+      .poll(() => replies.map(({ type }) => type), { timeout: PATIENCE_MS })
+      .toEqual(expect.arrayContaining(['answer', 'candidate']))
+    expect(sent).toEqual([{ type: 'offer', sdp: expect.not.stringContaining('a=candidate') }])
+    // The other side's candidates are withheld, so the connection needs those of the initiator.
+    for (const step of replies) if (step.type === 'answer') a.pair.signal(step)
+    await ready
+    for (const { pair } of [a, b]) pair.close()
+  },
+  PATIENCE_MS,
+)
+
 test('an invalid description ends the attempt, with the reason', async () => {
   const one = side(false, () => undefined)
   one.pair.signal({ type: 'offer', sdp: 'nothing of the kind' })
