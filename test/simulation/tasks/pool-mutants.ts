@@ -41,7 +41,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
       'at >= wall - wall',
     ),
   ),
-  pool(
+  prefetch(
     'start-without-last-check',
     'a run that has got its slot starts, whatever has happened since',
     edit(

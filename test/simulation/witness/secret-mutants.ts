@@ -24,11 +24,14 @@ export const SECRET_MUTANTS: readonly Mutant[] = [
       "if (typeof open === 'string') return open === 'retired' ? null : open\nif (open.log === null || !follows(open.log, number, tag)",
     ),
   ),
-  byRuns(
-    'fence-confirmed-before-durable',
-    'a crash or another process undoes the fence',
-    server('log-store', 'return open.edit(rule) })', 'void open.edit(rule)\nreturn Promise.resolve(null) })'),
-  ),
+  {
+    name: 'fence-confirmed-before-durable',
+    why: 'a crash or another process undoes the fence',
+    edits: [server('log-store', 'return open.edit(rule) })', 'void open.edit(rule)\nreturn Promise.resolve(null) })')],
+    harness: 'test',
+    shownBy: 'server/stores',
+    budget: 1,
+  },
   byRuns(
     'fork-from-the-own-log',
     'the fork lacks what the changing page had not received',

@@ -91,7 +91,7 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
   ),
   byTest(
     'proposals-use-up-the-reserve',
-    'member/server-log-days',
+    'zab/in-flight',
     'an import leaves the server no room for the record that takes its vote back',
     core('broadcast', '>= bytesInFlightMax(peer)) return', '>= LIMITS.proposalsInFlightBytesMax) return'),
   ),

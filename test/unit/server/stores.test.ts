@@ -38,6 +38,26 @@ test('a leader is not confirmed after another process has taken a write', async 
   expect(await a.logs.hold(id, 1, tag(1), a.user)).toBe('moved')
 })
 
+test('a fence is confirmed only when it is stored, even if a write of another process overtakes it', async () => {
+  const store = new MemoryStore()
+  const a = await start(store)
+  await a.append(block(0))
+  const b = await start(store)
+  const next = `${'c'.repeat(32)}/${'d'.repeat(32)}`
+  const swap = store.swap.bind(store)
+  let overtaking: Promise<unknown> | undefined
+  vi.spyOn(store, 'swap').mockImplementation(async (one) => {
+    if (one.value?.includes(next)) {
+      overtaking ??= b.append(block(1))
+      await overtaking
+    }
+    return swap(one)
+  })
+  expect(await a.logs.retire('a'.repeat(32), next)).toBe('retired')
+  expect(await overtaking).toBeNull()
+  expect(await (await start(store)).append(block(2))).toBe('retired')
+})
+
 test('pipelined blocks after a lost race are all refused, and do not count', async () => {
   const store = new MemoryStore()
   const [a, b] = [await start(store), await start(store)]

@@ -165,13 +165,13 @@ describe('a prefetched task', () => {
     expect(tabs.starts[1]?.signal.reason).toMatchObject({ code: 'Cancelled' })
   })
 
-  test('does not start if its stop has overtaken the write of its start', async () => {
+  test.each(['its stop', 'a pause'])('does not start if %s has overtaken the write of its start', async (what) => {
     const { member, next } = await behindLongTask(300)
     // The run gets its slot, but the write of its start does not leave yet.
     const turns: (() => void)[] = []
     member.nextTurn = (act) => void turns.push(act)
     await tabs.pass(300)
-    await tabs.until(next.cancel())
+    await tabs.until<unknown>(what === 'a pause' ? tabs.queue.pause() : next.cancel())
     await tabs.pass(100)
     member.nextTurn = (act) => queueMicrotask(act)
     for (const turn of turns) turn()

@@ -137,8 +137,10 @@ function serving(voting: boolean): Subject {
   return subject
 }
 
-function leading(until: 'discovery' | 'promised' | 'synchronization' | 'broadcast'): Subject {
-  const subject = new Subject()
+export function leading(
+  until: 'discovery' | 'promised' | 'synchronization' | 'broadcast',
+  subject = new Subject(),
+): Subject {
   subject.receive(3, vote('looking', 2))
   subject.receive(1, vote('looking', 2))
   if (until === 'discovery') return subject
