@@ -42,7 +42,7 @@ async function reopened(page: Page): Promise<Page> {
   return again
 }
 
-test('two of three voters are gone: the third creates a new ensemble; returning voters stay in the old one @slow', async ({
+test('two of three voters are gone: the third creates a new ensemble; returning voters stay in the old one', async ({
   browsers,
   crash,
   complaints,
