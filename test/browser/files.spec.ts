@@ -125,7 +125,11 @@ test('a file of 1 GiB comes whole to another browser, while writes go on and mem
   const size = Number(process.env['FILE_BYTES'] ?? 2 ** 30)
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
   const options = { signaling: [`ws://127.0.0.1:${signal.address.port}/`], secret: 'films' }
-  const launch = { executablePath, env: { ...process.env, ...env }, args: chromiumArgs() }
+  const launch = {
+    executablePath,
+    env: { ...process.env, ...env },
+    args: [...chromiumArgs(), '--js-flags=--expose-gc'],
+  }
   // Not in private windows: their files lie in memory.
   const profiles = [0, 1].map(() => mkdtempSync(join(tmpdir(), 'tabkeeper-profile-')))
   const contexts = await Promise.all(profiles.map((profile) => chromium.launchPersistentContext(profile, launch)))
@@ -142,10 +146,15 @@ test('a file of 1 GiB comes whole to another browser, while writes go on and mem
   const quiet = await writesUntil(other, new Promise((resolve) => setTimeout(resolve, 5000)))
   const before = await Promise.all(pages.map(memoryOf))
   let most = [0, 0]
+  let samples = 0
   const adding = one.evaluate((bytes) => window.page.keep(bytes, '/film'), size)
   const watching = setInterval(async () => {
     const now = await Promise.all(pages.map(memoryOf))
     most = most.map((bytes, i) => Math.max(bytes, (now[i] ?? 0) - (before[i] ?? 0)))
+    // `requestGC` omits the worker, in which V8 lets about 70 MiB of small objects accumulate over
+    // minutes. A collection every 20 s still exposes leaks, and buffers that are not released.
+    if (++samples % 10 === 0)
+      await Promise.all(pages.flatMap((page) => page.workers().map((it) => it.evaluate('gc()'))))
   }, 2000)
   const busy = await writesUntil(other, adding)
   clearInterval(watching)
@@ -155,7 +164,7 @@ test('a file of 1 GiB comes whole to another browser, while writes go on and mem
     `writes: ${quiet.toFixed(1)} ms, ${busy.toFixed(1)} ms meanwhile; memory grew by ${grown.join(' and ')} MiB`,
   )
   expect(await other.evaluate((file) => window.page.isWhole(file), ref)).toBe(true)
-  expect(Math.max(...grown)).toBeLessThan(64)
+  expect(Math.max(...grown)).toBeLessThan(48)
   // At most twice as long; what takes less than UNNOTICED is fast enough in any case.
   expect(busy).toBeLessThan(Math.max(2 * quiet, UNNOTICED))
   await Promise.all(contexts.map((context) => context.close()))
