@@ -303,10 +303,8 @@ export class Hub {
     const { keepsLogs, limits } = this.#options
     this.#topics.leave(client)
     if (this.logs !== null) {
-      // The log of a retired topic is open only to a page that knows its successor.
-      const admits = async (): Promise<boolean> =>
-        isResumed || [null, log.next].includes(await this.bootstrap.successorOf(log.topic))
-      const parts = { bytesPerSecond: limits.logBytesPerSecond, access: client.access, isResumed, admits }
+      const successor = (): Promise<string | null> => this.bootstrap.successorOf(log.topic)
+      const parts = { bytesPerSecond: limits.logBytesPerSecond, access: client.access, isResumed, successor }
       client.receiver = new LogConnection(this.logs, client.line, log, parts)
     } else if (keepsLogs) {
       this.refusals.count('storeFailed')

@@ -55,11 +55,8 @@ export interface LogConnectionParts {
    * already sent the first message, `kept`.
    */
   readonly isResumed: boolean
-  /**
-   * Resolves with false if the page must be refused, because the topic is retired and the page does
-   * not know its `next`.
-   */
-  readonly admits?: () => Promise<boolean>
+  /** Resolves with the `next` of the topic if it is retired, and otherwise with null. */
+  readonly successor: () => Promise<string | null>
 }
 
 /**
@@ -79,6 +76,9 @@ export class LogConnection implements BinaryReceiver, LogUser {
   readonly #topic: string
   readonly #throttle: Throttle
   readonly #begun: Promise<void>
+  readonly #successor: LogConnectionParts['successor']
+  /** The latest check that the topic is not retired. Appends and leases are confirmed after it. */
+  #checked: Promise<Refusal | null> | null = null
   /**
    * The log's id, `topic/ensemble`. Null until the log is opened, or if the page named no ensemble
    * and the topic has no log.
@@ -101,6 +101,7 @@ export class LogConnection implements BinaryReceiver, LogUser {
     this.#logs = logs
     this.#socket = socket
     this.#topic = log.topic
+    this.#successor = parts.successor
     this.access = access
     this.browser = log.browser
     this.#throttle = new Throttle(bytesPerSecond, socket)
@@ -161,8 +162,9 @@ export class LogConnection implements BinaryReceiver, LogUser {
     return this.#id?.slice(this.#topic.length + 1) ?? null
   }
 
-  async #begin({ topic, ensemble }: OpenedLog, { isResumed, admits }: LogConnectionParts): Promise<void> {
-    if (admits !== undefined && !(await admits())) return this.#refuse('retired')
+  async #begin({ topic, ensemble, next }: OpenedLog, { isResumed }: LogConnectionParts): Promise<void> {
+    // The log of a retired topic is open only to a page that knows its successor.
+    if (!isResumed && ![null, next].includes(await this.#successor())) return this.#refuse('retired')
     const logs = this.#logs
     const id = ensemble === null ? await logs.newest(topic) : `${topic}/${ensemble}`
     if (id !== null) await logs.use(id, this)
@@ -178,9 +180,27 @@ export class LogConnection implements BinaryReceiver, LogUser {
     const has = (flag: number): boolean => (kind & flag) !== 0
     const snapshot = has(FLAGS.snapshot) ? { begins: has(FLAGS.begins), ends: has(FLAGS.ends) } : null
     const block = { number, bytes, snapshot, continues: has(FLAGS.continues) }
-    const refused = await this.#store(bytes, this.#logs.append(id, block, this))
+    const stored = this.#store(bytes, this.#logs.append(id, block, this))
+    const refused = (await stored) ?? (await this.#checkTopic(number === 0))
     if (refused === null) this.#answer(id, { type: 'stored', next: number + 1 })
     else this.#refuse(refused)
+  }
+
+  /**
+   * Retiring marks a topic and then fences the logs that exist, but an open connection can create
+   * one afterwards. So the mark is read after a log's first block is stored, and also after each
+   * connection's first append or lease, in case the creator's process has crashed.
+   */
+  #checkTopic(isNewLog: boolean): Promise<Refusal | null> {
+    if (isNewLog || this.#checked === null) this.#checked = this.#fenceIfRetired().catch((): Refusal => 'failed')
+    return this.#checked
+  }
+
+  async #fenceIfRetired(): Promise<Refusal | null> {
+    const next = await this.#successor()
+    if (next === null) return null
+    await this.#logs.retire(this.#topic, next)
+    return 'retired'
   }
 
   /** Applies backpressure while this block waits for the disk. */
@@ -207,7 +227,7 @@ export class LogConnection implements BinaryReceiver, LogUser {
   }
 
   async #hold(id: string, number: number, tag: Uint8Array): Promise<void> {
-    const refused = await this.#logs.hold(id, number, tag, this)
+    const refused = (await this.#logs.hold(id, number, tag, this)) ?? (await this.#checkTopic(false))
     if (refused === null) this.#answer(id, { type: 'holds', next: number })
     else this.#refuse(refused)
   }

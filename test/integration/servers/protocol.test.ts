@@ -93,6 +93,22 @@ describe.each(Object.entries(DIRECT_HOSTS))('a server on %s', (_, make) => {
     expect((await reader(next)).kept).toMatchObject({ bytes: 0 })
   })
 
+  test.each(['absent', 'half written', 'replaced'])(
+    'refuses a new log under a retired topic on an open connection, if the old log is %s',
+    async (state) => {
+      const [topic, successor] = [hex(), hex()]
+      const next = `${successor}/${successor}`
+      const writer = await Client.log(url(), topic)
+      const early = await six(() => Client.log(url(), topic))
+      if (state !== 'absent') await writer.append(state === 'replaced' ? SNAPSHOT : SNAPSHOT & ~FLAGS.ends)
+      if (state === 'replaced') await (await Client.log(url(), topic, successor)).append(SNAPSHOT)
+      const changer = await Client.to(url(), topic)
+      const outcome = state === 'replaced' ? state : 'retired'
+      expect(await changer.ask({ type: 'retire', topic, next })).toMatchObject({ outcome })
+      for (const client of early) expect(await client.append(SNAPSHOT)).toMatchObject({ type: 'refused' })
+    },
+  )
+
   test('keeps others from a log while a page votes with it, and deposes that page when it is silent', async () => {
     const topic = hex()
     const leader = await Client.log(url(), topic)

@@ -1,10 +1,14 @@
 import { LogConnection } from '../../../src/server/log/connection.ts'
 import { LogStore } from '../../../src/server/log/log-store.ts'
 import type { PeerMessage, Peers } from '../../../src/server/peers.ts'
+import { Violation } from '../violation.ts'
 import type { World } from '../world.ts'
 import { type Damage, SimulatedLogDisk } from './log-disk.ts'
 import type { Wire } from './server-path.ts'
 import { type KeptState, MARK, NOTHING, stateOf, TOPIC } from './stored-records.ts'
+
+/** The id of the log that follows a change of the secret. */
+export const NEXT = `${'n'.repeat(32)}/${MARK}`
 
 /** What all processes at one address share. */
 export interface ServerSite {
@@ -17,6 +21,10 @@ export interface ServerSite {
   readonly processes: number
   /** The server claims to be of release 0.3, so pages append their snapshots. */
   readonly isPrevious: boolean
+  /** The topic is marked as retired. */
+  isRetired?: true
+  /** A fence was confirmed while the server had no complete snapshot. */
+  wasFencedEmpty?: true
   /** Called with the log before and after each write. `by`: whose request has caused it, if any. */
   readonly stored: (before: KeptState, after: KeptState, by: Wire | null) => void
   readonly broken: (cause: unknown) => void
@@ -74,17 +82,25 @@ export class LogServer {
     return this.#state.records.at(-1)?.end ?? null
   }
 
-  /** Has one of the processes fence the log. */
-  async retire(next: string): Promise<void> {
+  /** Marks the topic as the hub does, and has one of the processes fence the log. */
+  async retire(): Promise<void> {
     this.#current = null
-    await (await this.site.world.random('balancer').pick(this.#stores)).retire(TOPIC, next)
+    this.site.isRetired = true
+    await (await this.site.world.random('balancer').pick(this.#stores)).retire(TOPIC, NEXT)
+    if (!this.ended && this.end === null) this.site.wasFencedEmpty = true
   }
 
   /** Serves a connection to the log. Returns what passes it a request, or null for its end. */
   accept(wire: Wire, send: (message: string | Uint8Array | null) => void): (request: Uint8Array | null) => void {
     let isOpen = true
     const socket = {
-      send: (message: string | Uint8Array) => isOpen && send(this.site.isPrevious ? asVersion1(message) : message),
+      send: (message: string | Uint8Array) => {
+        if (!isOpen) return
+        const confirms = typeof message === 'string' && /^{"type":"(stored|holds)"/.test(message)
+        if (confirms && this.site.wasFencedEmpty && this.end !== null)
+          this.site.broken(new Violation('S3', `${this.url} confirms a log that was created after the fence`))
+        send(this.site.isPrevious ? asVersion1(message) : message)
+      },
       unsentBytes: () => 0,
       close: () => {
         send(null)
@@ -93,8 +109,10 @@ export class LogServer {
       pause: () => undefined,
       resume: () => undefined,
     }
-    const log = { topic: TOPIC, ensemble: MARK, browser: null }
-    const parts = { bytesPerSecond: Infinity, access: {}, isResumed: false }
+    // Every connection is admitted, like one that was open before the topic was retired.
+    const log = { topic: TOPIC, ensemble: MARK, browser: null, next: NEXT }
+    const successor = async (): Promise<string | null> => (this.site.isRetired ? NEXT : null)
+    const parts = { bytesPerSecond: Infinity, access: {}, isResumed: false, successor }
     const reached = this.site.world.random('balancer').pick(this.#stores)
     const connection = reached.then((store) => new LogConnection(store, socket, log, parts))
     return (request) => {

@@ -33,6 +33,11 @@ export const SECRET_MUTANTS: readonly Mutant[] = [
     budget: 1,
   },
   byRuns(
+    'retired-topic-gets-a-log',
+    'a connection that was open before the change creates the old log anew',
+    server('connection', 'if (next === null) return null', 'if (next !== undefined) return null'),
+  ),
+  byRuns(
     'fork-from-the-own-log',
     'the fork lacks what the changing page had not received',
     replica('first-log', 'for (const records of logs) {', 'for (const records of logs.slice(0, 0)) {'),

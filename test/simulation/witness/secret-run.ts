@@ -11,14 +11,13 @@ import { Node } from '../node.ts'
 import type { Random } from '../random.ts'
 import { Violation } from '../violation.ts'
 import { checksumCipher } from './checksum-cipher.ts'
-import type { LogServer } from './log-server.ts'
+import { type LogServer, NEXT } from './log-server.ts'
 import { Scene, type WitnessReport } from './scene.ts'
 import { SimulatedSocket, Wire } from './server-path.ts'
 import { votesAlone } from './states.ts'
 import { MARK, TOPIC } from './stored-records.ts'
 
 const CHILD = { ensemble: 'c'.repeat(32) as EnsembleId, replica: 99 as ReplicaId }
-const NEXT = `${'n'.repeat(32)}/${MARK}`
 const ignore = (): void => undefined
 
 interface Page {
@@ -104,10 +103,9 @@ export class SecretRun {
       new Promise((resolve, reject) => {
         const wire = new Wire(path, page, url, reject)
         const retire = async (): Promise<void> => {
-          // Without a log there is nothing to fence. The hub, which is not simulated, refuses new ones.
-          const hasLog = wire.server.state.head !== null
-          await wire.server.retire(NEXT)
-          if (hasLog && !wire.server.ended) this.#fenced.add(url)
+          await wire.server.retire()
+          // Without a log there is nothing to fence. LogServer checks that no new one is confirmed.
+          if (!wire.server.site.wasFencedEmpty && !wire.server.ended) this.#fenced.add(url)
           wire.toPage(resolve)
         }
         wire.toServer(() => void retire().catch(reject))
