@@ -12,7 +12,7 @@ const PAGE = 25
 /** Milliseconds after which the tasks are read again, even if their count has not changed. */
 const READ_AGAIN = 5000
 /**
- * For this many milliseconds after the first read, the panel may still switch to a more urgent
+ * Until a read this many milliseconds after the first one, the panel may switch to a more urgent
  * group by itself. The statistics are about a second old, so the first ones may lack the latest
  * failure. Afterwards the panel leaves only an empty group by itself, because the user may be
  * reading the list.
@@ -94,6 +94,7 @@ export class QueuePanel {
    */
   #read = { stats: '', at: 0 }
   #firstRead = 0
+  #isSettled = false
 
   constructor(scene: Scene, name: string) {
     this.name = name
@@ -232,9 +233,10 @@ export class QueuePanel {
   /** Selects the most urgent non-empty group, until the user picks a group or uses a task's row. */
   #chooseFor(stats: QueueStats): void {
     this.#firstRead ||= performance.now()
+    const wasSettled = this.#isSettled
+    this.#isSettled = performance.now() - this.#firstRead > SETTLED_AFTER
     if (this.#isChosen || [...this.#tasks.values()].some((row) => row.isInUse)) return
-    const isSettled = performance.now() - this.#firstRead > SETTLED_AFTER
-    if (isSettled && (countOf(stats, this.#group) > 0 || this.#tasks.size > 0)) return
+    if (wasSettled && (countOf(stats, this.#group) > 0 || this.#tasks.size > 0)) return
     const first = NAMES.find((group) => countOf(stats, group) > 0) ?? 'waiting'
     if (first !== this.#group) this.#show(first)
   }

@@ -1,8 +1,8 @@
 /** The shortest pause between two reads, in milliseconds. */
 const PAUSE_MIN = 1000
 /**
- * The pause is this many times as long as the last read took, so that inspecting a large queue does
- * not slow it down.
+ * The pause is this many times as long as a read takes, so that inspecting a large queue does not
+ * slow it down. The first read does not count, because it may have to load code.
  */
 const PAUSE_FACTOR = 20
 /** The longest pause, in milliseconds. A read may have been slow only for lack of a connection. */
@@ -38,12 +38,12 @@ export class Repeat {
 
   async #run(signal: AbortSignal): Promise<void> {
     await this.#reading
-    while (!signal.aborted) {
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
       this.#isHurried = false
       const began = performance.now()
       this.#reading = this.#read(signal)
       await this.#reading
-      const took = performance.now() - began
+      const took = isFirst ? 0 : performance.now() - began
       if (!signal.aborted && !this.#isHurried)
         await this.#sleep(Math.max(PAUSE_MIN, Math.min(PAUSE_FACTOR * took, PAUSE_MAX)))
     }

@@ -79,6 +79,20 @@ test('a job shows its progress and can be cancelled, and a task shows its input'
   await find(root, '.jobs > li', '1 cancelled')
 })
 
+test('a slow first read with outdated statistics does not hide the waiting tasks', async () => {
+  const queue = keeper.queue('photos')
+  await (await queue.map('resize', ['a.jpg'])).added
+  const outdated = { ...(await queue.stats()), waiting: 0, done: 1 }
+  vi.spyOn(keeper, 'queue').mockReturnValue(queue)
+  const stats = vi.spyOn(queue, 'stats').mockResolvedValue(outdated)
+  vi.spyOn(queue, 'jobs').mockImplementationOnce(async () => {
+    stats.mockRestore()
+    await new Promise((resolve) => setTimeout(resolve, 2000))
+    return []
+  })
+  await find(await show({ view: 'queues' }), '.tasks > li', 'no worker has a handler for resize')
+})
+
 test('waiting tasks show why and can be cancelled by their button; a pause is shown and can be ended', async () => {
   const queue = keeper.queue('photos')
   const task = await queue.add('resize', 'a.jpg')
