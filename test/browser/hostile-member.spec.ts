@@ -128,6 +128,10 @@ test('a member that lies is not followed, deposes no leader, speaks for no other
 
 async function staleOrders(here: Here): Promise<void> {
   await intrude(here, 'lies')
+  // Honest members cause drops, too: a member that has moved from a relay to the leader drops the
+  // relay's messages until it becomes a voter. So the test counts from here.
+  const dropped = () => Promise.all(here.members.map((page) => markOf(page, 'stale-session-nonce-dropped')))
+  const before = await dropped()
   const sent = await here.liar.evaluate(() => {
     const { links } = window.intruder
     const [old, unborn] = [1, 7 * 2 ** 32 + 1] as never[] as [never, never]
@@ -160,7 +164,7 @@ async function staleOrders(here: Here): Promise<void> {
     }
     return count
   })
-  for (const page of here.members) await expect.poll(() => markOf(page, 'stale-session-nonce-dropped')).toBe(sent)
+  await expect.poll(dropped).toEqual(before.map((count) => count + sent))
   await unharmed(here)
   await here.liar.evaluate(() => window.intruder.leave())
 }
