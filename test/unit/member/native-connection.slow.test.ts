@@ -138,19 +138,15 @@ test('an attempt with too many signals is aborted', async () => {
 })
 
 test('a page that leaves while it receives data does not crash the process', async () => {
-  const meet = async (): Promise<boolean> => {
+  const meet = async (): Promise<void> => {
     const [a, b] = two()
     const ready = Promise.all([opened(b.channels.control), opened(b.channels.bulk)])
     const link = rtcByteChannel(a.channels.control)
     const over = new Promise((resolve) => {
       link.onclose = resolve
     })
-    // On a busy machine an attempt may fail. A mesh makes another one, and so does this test.
     const failed = Promise.race([a.closed, b.closed])
-    if ((await Promise.race([ready, failed.then(() => null)])) === null) {
-      for (const { pair } of [a, b]) pair.close()
-      return false
-    }
+    expect(await Promise.race([ready.then(() => 'open'), failed])).toBe('open')
     const talk = setInterval(() => {
       for (let i = 0; i < 50 && link.bufferedBytes < 1e6; i++) link.send(new Uint8Array(1000))
     })
@@ -158,10 +154,6 @@ test('a page that leaves while it receives data does not crash the process', asy
     b.pair.close()
     await Promise.all([over, a.closed])
     clearInterval(talk)
-    return true
   }
-  for (let met = 0; met < 40; ) {
-    const meetings = await Promise.all(Array.from({ length: 10 }, meet))
-    met += meetings.filter(Boolean).length
-  }
+  for (let round = 0; round < 4; round++) await Promise.all(Array.from({ length: 10 }, meet))
 })
