@@ -1,8 +1,9 @@
 import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import puppeteer, { type Browser, type Page } from 'puppeteer-core'
+import type { Browser, Page } from 'puppeteer-core'
 import type { Keeper, KeeperOpenOptions } from '../../src/index.ts'
+import { type RunningBrowser, startBrowser } from './browser-processes.ts'
 import { chromiumArgs, findChromium } from './chromium.ts'
 import { collect, isCollecting, SWITCH_ON } from './debug-log.ts'
 
@@ -47,7 +48,7 @@ export class Puppets {
   readonly #profile = mkdtempSync(join(tmpdir(), 'tabkeeper-puppets-'))
   readonly #args: readonly string[]
   readonly #find: typeof findChromium
-  #browser: Browser | null = null
+  #running: RunningBrowser | null = null
 
   /** `args` are more arguments for Chromium, and `find` chooses the browser. */
   constructor(origin: string, args: readonly string[] = [], find = findChromium) {
@@ -58,16 +59,15 @@ export class Puppets {
 
   /** The browser's own process. */
   get pid(): number {
-    return this.#browser?.process()?.pid ?? 0
+    return this.#running?.browser.process()?.pid ?? 0
   }
 
   async start(): Promise<void> {
     const { executablePath, env } = await this.#find()
-    this.#browser = await puppeteer.launch({
+    this.#running = await startBrowser({
       executablePath,
       env: { ...process.env, ...env },
       userDataDir: this.#profile,
-      headless: true,
       // There is no spare renderer, so a new renderer belongs to the new tab.
       args: [...chromiumArgs('SpareRendererForSitePerProcess'), ...this.#args],
       // Puppeteer takes these out of `args`, too.
@@ -108,16 +108,14 @@ export class Puppets {
 
   /** Ends the whole browser at once, as a power cut does. What it stored stays. */
   async kill(): Promise<void> {
-    const { pid } = this
-    process.kill(pid, 'SIGKILL')
-    await gone(pid)
-    this.#browser = null
+    await this.#running?.kill()
+    this.#running = null
   }
 
   /** Closes the browser with all its pages. What it stored stays. */
   async quit(): Promise<void> {
-    await this.#browser?.close()
-    this.#browser = null
+    await this.#running?.close()
+    this.#running = null
   }
 
   /** Copies what the browser has stored. The browser must not run. */
@@ -140,8 +138,8 @@ export class Puppets {
   }
 
   #started(): Browser {
-    if (this.#browser === null) throw new Error('The browser is not running.')
-    return this.#browser
+    if (this.#running === null) throw new Error('The browser is not running.')
+    return this.#running.browser
   }
 
   async #puppet(page: Page, pid: number): Promise<Puppet> {
@@ -172,19 +170,6 @@ export class Puppets {
     await session.detach()
     return processInfo.filter(({ type }) => type === 'renderer').map(({ id }) => id)
   }
-}
-
-/** Waits until there is no such process. */
-async function gone(pid: number): Promise<void> {
-  for (const deadline = Date.now() + 10_000; Date.now() < deadline; ) {
-    try {
-      process.kill(pid, 0)
-    } catch {
-      return
-    }
-    await new Promise((resolve) => setTimeout(resolve, 5))
-  }
-  throw new Error(`process ${pid} lives on`)
 }
 
 /**

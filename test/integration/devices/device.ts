@@ -1,7 +1,8 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import puppeteer, { type Browser } from 'puppeteer-core'
+import type { Browser } from 'puppeteer-core'
+import { startBrowser } from '../../browser/browser-processes.ts'
 import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
 import type { Network } from './network.ts'
 
@@ -40,19 +41,18 @@ export async function startChromium(network: Network, device: string, origin: st
   const [command, args] = network.on(device, executablePath)
   writeFileSync(wrapper, `#!/bin/sh\nexec ${command} ${args.join(' ')} "$@"\n`)
   chmodSync(wrapper, 0o755)
-  const browser = await puppeteer.launch({
+  const { browser, kill, close } = await startBrowser({
     executablePath: wrapper,
     env: { ...process.env, ...env },
     userDataDir: join(home, 'profile'),
-    headless: true,
     pipe: true,
     args: [...chromiumArgs(), `--unsafely-treat-insecure-origin-as-secure=${origin}`],
   })
   return {
     open: (url = `${origin}/${PAGE}`) => openTab(browser, device, url),
-    kill: () => void browser.process()?.kill('SIGKILL'),
+    kill: () => void kill(),
     async close() {
-      await browser.close().catch(() => undefined)
+      await close().catch(() => undefined)
       rmSync(home, { recursive: true, force: true, maxRetries: 5 })
     },
   }

@@ -2,7 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import puppeteer, { type LaunchOptions } from 'puppeteer-core'
+import type { LaunchOptions } from 'puppeteer-core'
+import { startBrowser } from '../../browser/browser-processes.ts'
 import { type Chromium, chromiumArgs, unpackChromium } from '../../browser/chromium.ts'
 import { run } from '../package/run.ts'
 import type { Browser } from './browser.ts'
@@ -82,7 +83,7 @@ async function fetchChromium(version: string): Promise<Chromium> {
 
 /** Starts Chromium or Firefox. */
 async function launch(options: LaunchOptions): Promise<Browser> {
-  const browser = await puppeteer.launch({ headless: true, ...options })
+  const { browser, close } = await startBrowser(options)
   return {
     version: await browser.version(),
     async tab() {
@@ -95,6 +96,6 @@ async function launch(options: LaunchOptions): Promise<Browser> {
         close: () => page.close(),
       }
     },
-    close: () => browser.close(),
+    close,
   }
 }

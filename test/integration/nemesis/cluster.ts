@@ -109,9 +109,6 @@ export class Cluster {
   /** Ends the browser as a power cut does. */
   async kill(device: Device): Promise<void> {
     this.abandon(device)
-    if (device.browser.pid === 0) return
-    // The browser leads a process group. Its other processes would write to the profile for a moment.
-    process.kill(-device.browser.pid, 'SIGKILL')
     await device.browser.kill()
   }
 

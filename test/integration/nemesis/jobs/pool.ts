@@ -88,8 +88,6 @@ export class Pool {
 
   async kill(device: Device): Promise<void> {
     for (const tab of device.tabs) this.abandon(device, tab)
-    if (device.browser.pid === 0) return
-    process.kill(-device.browser.pid, 'SIGKILL')
     await device.browser.kill()
   }
 
