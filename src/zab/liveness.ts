@@ -29,6 +29,7 @@ import { isAnswered, pingAll } from './sync-read.ts'
 import { touchedOnTick } from './touched.ts'
 import { yieldToRival } from './two-histories.ts'
 import { reachesQuorum } from './visibility.ts'
+import { votesAtServer } from './witness.ts'
 
 /**
  * Advances the clock, and runs the timers of the role. It also closes the links to ended processes
@@ -226,8 +227,23 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
   if (silent <= silenceLimit(peer)) return adaptPatience(peer, role, silent)
   // Silence may mean slow links, so it lengthens the timeouts. Closed links do not.
   const linked = (id: ReplicaId): boolean => id === peer.options.id || countingLearner(role, id) !== undefined
-  if (hasQuorum(config, linked)) giveUpWaiting(peer, 'no quorum in reach', orders)
-  else stepDown(peer, 'no quorum in reach', orders)
+  if (!hasQuorum(config, linked)) stepDown(peer, 'no quorum in reach', orders)
+  else if (votesAtServer(config) && mayBeRetransmitting(peer, role, silent)) adaptPatience(peer, role, silent)
+  else giveUpWaiting(peer, 'no quorum in reach', orders)
+}
+
+/**
+ * True if a silent witness is worth waiting for. Its answers travel on one TCP connection, which a
+ * few lost packets stall for seconds, and an election needs new connections over the same lossy
+ * network. So the leader allows the longest timeout, provided that it hears another browser. That
+ * shows that its own device is online.
+ */
+function mayBeRetransmitting(peer: Peer, role: Leading, silent: number): boolean {
+  const { timing, browser } = peer.options
+  if (silent > timing.silence * SILENCE_PATIENCE_MAX) return false
+  return [...role.learners.values()].some(
+    ({ id, heardAt }) => peer.now - heardAt <= silenceLimit(peer) && peer.links.get(id)?.about.browser !== browser,
+  )
 }
 
 /**

@@ -66,6 +66,18 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     edit('zab/liveness', "if (role.phase !== 'broadcast' && !reachesQuorum(peer))", 'if (role.epoch < 0)'),
   ),
   byScenario(
+    'stalled-witness-awaited-forever',
+    'witness-stalls',
+    'a leader that has lost its signaling server serves stale reads for as long as it hears another browser',
+    edit('zab/liveness', 'if (silent > timing.silence * SILENCE_PATIENCE_MAX) return false', ''),
+  ),
+  byScenario(
+    'offline-leader-awaits-witness',
+    'witness-stalls',
+    'a leader that is offline keeps its role for longer, because it hears a tab of its own browser',
+    edit('zab/liveness', ' && peer.links.get(id)?.about.browser !== browser', ''),
+  ),
+  byScenario(
     'epoch-not-announced',
     'new-leader-is-told-apart',
     'a leader announces the epoch that it had before its election, so a replica with a longer log does not follow it',

@@ -4,10 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Tab } from './device.ts'
 import { type Ground, optionsOf, withChromiums } from './ground.ts'
-import { converged, inspectAll, openKeeper, settled, sleep, startWriting, stopWriting, until } from './in-tab.ts'
+import { converged, inspectAll, openKeeper, settled, sleep, startWriting, stopWriting, until, write } from './in-tab.ts'
 import { serveSignal, signalUrl } from './stations.ts'
 
 const CUT_MS = 15_000
+/** TCP doubles its retransmission timeout, so this much loss stalls a connection for about 3 s. */
+const LOSS_MS = 2000
 
 /**
  * The signaling server has the only vote of two devices. Each of them loses its network in turn.
@@ -26,6 +28,10 @@ export async function vote(ground: Ground): Promise<void> {
           const voters = all[0]?.voters ?? []
           return voters.length === 1 && !all.some(({ replica }) => voters.includes(replica)) ? null : `${voters}`
         }),
+      )
+      // This comes first, because each cut lengthens the timeouts of the replicas.
+      await report.check("a stall of the leader's connection to the server causes no election", () =>
+        stall(ground, tabs),
       )
       const waits: number[] = []
       for (const whom of ['leader', 'follower', 'leader'] as const)
@@ -68,4 +74,23 @@ async function cutOff({ network }: Ground, tabs: readonly Tab[], gone: Tab): Pro
     acked.map(({ path }) => path),
   )
   return wait
+}
+
+/** Drops the packets between the leader and the signaling server, while both devices write. */
+async function stall({ network }: Ground, tabs: readonly Tab[]): Promise<void> {
+  const leader = await settled(tabs, 1)
+  const epoch = () => leader.evaluate(async () => (await window.keeper.inspect()).epoch.current)
+  for (const tab of tabs) await startWriting(tab, `${tab.device}-${Date.now()}`)
+  await sleep(1000)
+  const before = await epoch()
+  network.cut(leader.device, 's1')
+  await sleep(LOSS_MS)
+  network.heal()
+  await write(leader, '/after-the-stall')
+  const writes = (await Promise.all(tabs.map(stopWriting))).flat()
+  assert.equal(await epoch(), before, 'the epoch has changed')
+  await converged(
+    tabs,
+    writes.map(({ path }) => path),
+  )
 }
