@@ -15,6 +15,11 @@ const CHUNK_BYTES = 4096
 const EARLY_MAX = LIMITS.linkQueueBytesMax / CHUNK_BYTES
 /** The main channel acknowledges only this many bytes at a time. Below that, a link is idle. */
 const BUSY_BYTES = 32 * 1024
+/**
+ * The main channel is backlogged if more than this share of its unacknowledged bytes waits inside
+ * SCTP. A browser updates `bufferedAmount` late, so a full link without loss shows up to a quarter.
+ */
+const BACKLOG_SHARE = 1 / 3
 /** A round of measurement covers at least so many busy milliseconds and acknowledgements. */
 const ROUND_MS = 400
 const ROUND_ACKS = 2
@@ -91,7 +96,8 @@ export class StripedChannel implements ByteChannel {
       this.onframe?.(frame)
       this.#deliver()
     }
-    main.ondrain = () => this.#acknowledged(files.bufferedAmount > LIMITS.frameBytesMax)
+    main.ondrain = () =>
+      this.#acknowledged(files.bufferedAmount > Math.max(LIMITS.frameBytesMax, BACKLOG_SHARE * main.bufferedBytes))
     main.onclose = (reason) => {
       this.#open = false
       port.close()

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { ToLanes } from '../../../src/base/link.ts'
 import { rtcByteChannel } from '../../../src/transport/rtc-byte-channel.ts'
 import { StripedChannel } from '../../../src/transport/striped-channel.ts'
 import { fc } from '../../fixtures/fast-check.ts'
@@ -6,7 +7,7 @@ import { fc } from '../../fixtures/fast-check.ts'
 /** One end of a data channel. Its messages stay `inFlight` until the test delivers them. */
 class End {
   readonly readyState = 'open'
-  readonly bufferedAmount = 0
+  bufferedAmount = 0
   readonly inFlight: ArrayBuffer[] = []
   onmessage = (_: { readonly data: unknown }): void => undefined
   other: End = this
@@ -32,12 +33,12 @@ function link() {
   const [main, spare] = [cable(), cable()]
   const clock = { now: 0 }
   const side = (i: 0 | 1) => {
-    const port = { onmessage: (_: object): void => undefined, postMessage: () => undefined }
+    const port = { onmessage: (_: object): void => undefined, postMessage: (_: ToLanes): void => undefined }
     const parts = { main: rtcByteChannel(main[i] as never), files: main[i], now: () => clock.now }
     const channel = new StripedChannel({ ...parts, spare: spare[i] as never, port: port as never })
     const received: Uint8Array[] = []
     channel.onframe = (frame) => received.push(frame)
-    return { channel, port, received, sent: [] as Uint8Array[] }
+    return { channel, plain: parts.main, port, received, sent: [] as Uint8Array[] }
   }
   return { main, spare, clock, sides: [side(0), side(1)] as const }
 }
@@ -99,6 +100,26 @@ test('the memory for chunks depends on the bytes in flight, and not on the size 
   }
   expect(sides[1].received).toHaveLength(100)
   expect(lane[0].sources.size).toBe(2)
+})
+
+// Chromium shows these kilobytes at 20 Mbit/s and 80 ms.
+test.each([
+  { path: 'a full link without loss', inFlight: 320, bufferedAmount: 66, isBacklogged: false },
+  { path: '0.1 % loss', inFlight: 80, bufferedAmount: 49, isBacklogged: true },
+  { path: 'bursts of loss', inFlight: 230, bufferedAmount: 114, isBacklogged: true },
+])('with $path, a round reports isBacklogged: $isBacklogged', ({ inFlight, bufferedAmount, isBacklogged }) => {
+  const { main, clock, sides } = link()
+  const [{ channel, plain, port }] = sides
+  plain.beginFlowControl?.()
+  const reports: ToLanes[] = []
+  port.postMessage = (report) => void reports.push(report)
+  main[0].bufferedAmount = 1000 * bufferedAmount
+  for (let taken = 32_000; clock.now < 400; taken += 32_000) {
+    while (main[0].inFlight.length * 16_000 < taken + 1000 * inFlight) channel.send(new Uint8Array(16_000))
+    clock.now += 100
+    main[0].onmessage({ data: String(taken) })
+  }
+  expect(reports).toMatchObject([{ isBacklogged }])
 })
 
 test.each([
