@@ -1,3 +1,5 @@
+import { LIMITS } from '../base/limits.ts'
+
 /** The bounds of a window, in bytes. LEAST is enough to saturate a channel in a local network. */
 const LEAST = 64 * 1024
 const MOST = 2 * 1024 * 1024
@@ -59,8 +61,12 @@ export class SendWindow {
   sample({ base, delay, inFlight }: DelaySample, now: number): void {
     const target = Math.min(TARGET_MAX, Math.max(TARGET_MIN, base / 2))
     this.#delay = Math.min(this.#delay, delay)
-    // Scale what was in flight to the size that would give the target delay, but at most double it.
-    this.#fitting = Math.max(this.#fitting, inFlight * Math.min(2, (base + target) / (base + delay)))
+    // Bytes are sent in whole frames, so a window grows from its own size if less than a frame of
+    // it was unused. On a long path, a smaller step would never add a frame.
+    const isFull = delay <= target && inFlight + LIMITS.frameBytesMax >= this.#bytes
+    const used = isFull ? Math.max(inFlight, this.#bytes) : inFlight
+    // Scale that to the size that would give the target delay, but at most double it.
+    this.#fitting = Math.max(this.#fitting, used * Math.min(2, (base + target) / (base + delay)))
     if (now < this.#roundEndsAt) return
     // Shrink only if the delay exceeds the target, not merely because the window was underused.
     const bytes = (this.#delay <= target ? Math.max : Math.min)(this.#bytes, this.#fitting)

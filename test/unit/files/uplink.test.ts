@@ -7,14 +7,14 @@ import { World } from '../../simulation/world.ts'
 
 const PIECE = 512 * 1024
 
-/** One device with an uplink of 20 Mbit/s, and links to three others that are 80 ms away. */
-function open() {
+/** One device with an uplink of 20 Mbit/s, and links to three others. */
+function open(roundTrip = 80) {
   const world = new World(1, false)
   const device = new Device(world, 20)
   const uplink = new Uplink({ now: () => world.now, after: device.after }, () => false)
   const links = [0, 1, 2].map(() => {
     const receiver = new Device(world, 1000)
-    const [near, far] = dataChannel(device, receiver, 40).map(rtcByteChannel)
+    const [near, far] = dataChannel(device, receiver, roundTrip / 2).map(rtcByteChannel)
     if (near === undefined || far === undefined) throw new Error('no channel')
     const sender = new FrameSender(near, uplink)
     const lengths: number[] = []
@@ -49,6 +49,22 @@ it('links that start and stop fill the uplink together, without overflowing a qu
   await world.run(60_000, () => links.every(({ lengths }) => lengths.length === 20))
   const ideal = (60 * PIECE * 1.08) / 2500
   expect(world.now).toBeLessThan(1.1 * ideal)
+  expect(longestQueue).toBeLessThan(100)
+})
+
+it.each([20, 80, 120, 170, 250, 400, 600])('a link with a round trip of %i ms fills the uplink', async (roundTrip) => {
+  const { world, device, links } = open(roundTrip)
+  const [{ lengths, send }] = links
+  void send(1000)
+  // The window grows more slowly on a longer path.
+  await world.run(150 * roundTrip)
+  const before = lengths.length
+  let longestQueue = 0
+  await world.run(world.now + 10_000, () => {
+    longestQueue = Math.max(longestQueue, device.transmit(0))
+    return false
+  })
+  expect(((lengths.length - before) * PIECE * 1.08) / 2500 / 10_000).toBeGreaterThan(0.9)
   expect(longestQueue).toBeLessThan(100)
 })
 
