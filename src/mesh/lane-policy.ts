@@ -13,10 +13,13 @@ const BACKLOGGED_ROUNDS = 2
 const MEAN_ROUNDS = 3
 /** The first and the longest pause after lanes that did not help, in milliseconds. */
 const PAUSES = [4000, 300_000] as const
+/** A pause ends below this share of the goodput that lanes did not raise, because now they may. */
+const COLLAPSE_SHARE = 0.5
 
-/** `before` is the goodput without the new lanes. */
+/** `before` is the goodput without the lanes that were added last. */
 type State =
-  | { readonly name: 'steady'; readonly pausedUntil: number }
+  | { readonly name: 'steady' }
+  | { readonly name: 'paused'; readonly before: number; readonly until: number }
   | { readonly name: 'connecting' | 'trying'; readonly before: number }
 
 /**
@@ -24,7 +27,7 @@ type State =
  * that raises the goodput. It reads no clock.
  */
 export class LanePolicy {
-  #state: State = { name: 'steady', pausedUntil: Number.NEGATIVE_INFINITY }
+  #state: State = { name: 'steady' }
   /** The latest rounds since lanes last connected, oldest first. */
   #rounds: readonly SendRound[] = []
   #failures = 0
@@ -40,13 +43,15 @@ export class LanePolicy {
     if (this.#state.name === 'trying' && rounds.length >= MEAN_ROUNDS) {
       if (rate >= GAIN_MIN * this.#state.before) {
         this.#failures = 0
-        this.#state = { name: 'steady', pausedUntil: now }
+        this.#state = { name: 'steady' }
       } else if (rounds.length === 2 * MEAN_ROUNDS) {
         this.failed(now)
         return 'undo'
       }
     }
-    if (this.#state.name !== 'steady' || now < this.#state.pausedUntil || !mayAdd || rate > RATE_MAX) return null
+    if (this.#state.name === 'paused' && (now >= this.#state.until || rate < COLLAPSE_SHARE * this.#state.before))
+      this.#state = { name: 'steady' }
+    if (this.#state.name !== 'steady' || !mayAdd || rate > RATE_MAX) return null
     const backlogged = rounds.slice(-BACKLOGGED_ROUNDS).filter(({ isBacklogged }) => isBacklogged)
     if (backlogged.length < BACKLOGGED_ROUNDS || rateOf([round]) > SLOW_START_GAIN * rateOf(backlogged.slice(0, -1)))
       return null
@@ -62,8 +67,8 @@ export class LanePolicy {
 
   /** Reports that the lanes which were added last are gone, or could not be opened. */
   failed(now: number): void {
-    if (this.#state.name === 'steady') return
-    this.#state = { name: 'steady', pausedUntil: now + backoff(PAUSES[0], this.#failures++, PAUSES[1]) }
+    if (this.#state.name === 'steady' || this.#state.name === 'paused') return
+    this.#state = { ...this.#state, name: 'paused', until: now + backoff(PAUSES[0], this.#failures++, PAUSES[1]) }
   }
 }
 

@@ -32,3 +32,17 @@ test('under loss, lanes are added until the path or the limit is reached', () =>
 test('lanes that add no goodput are closed, and are retried with a backoff', () => {
   expect(send(() => [500, true])).toEqual({ groups: 0, added: 5 })
 })
+
+test('the backoff ends early if the goodput collapses after lanes were closed', () => {
+  // The first burst of loss costs little, so lanes add nothing. The next one cripples the link.
+  const collapsesAt = 9
+  let slowRounds = 0
+  const sent = send((groups, round) => {
+    if (groups > 0) return [2200, false]
+    if (round < collapsesAt) return [2100, true]
+    slowRounds++
+    return [300, true]
+  })
+  expect(sent).toEqual({ groups: 1, added: 2 })
+  expect(slowRounds).toBeLessThanOrEqual(2)
+})
