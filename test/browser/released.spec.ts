@@ -3,9 +3,9 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
+import { CLI } from '../fixtures/prebuilt.ts'
 import { exampleOf, untestedExamples } from '../fixtures/releases/examples.ts'
 import { Shell } from '../integration/package/shell.ts'
 import { run } from './examples.ts'
@@ -225,7 +225,7 @@ for (const [name, printed] of Object.entries(COMMANDS)) {
       await open((await tabs(1))[0] as Page, 'shared', { signaling: [signal], secret: 'open sesame' })
     const bin = join(servers.folder, 'node_modules/.bin')
     mkdirSync(bin, { recursive: true })
-    const command = `exec '${process.execPath}' --import '${TSX}' '${fileURLToPath(source('cli.ts'))}' "$@"`
+    const command = `exec '${[process.execPath, ...CLI].join("' '")}' "$@"`
     writeFileSync(join(bin, 'tabkeeper'), `#!/bin/sh\n${command}\n`, { mode: 0o755 })
     // The project has node-datachannel, and the command is on the path.
     const local = lines

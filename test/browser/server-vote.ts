@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, readSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { CLI } from '../fixtures/prebuilt.ts'
 import type { Puppet } from './puppets.ts'
 
 declare global {
@@ -13,8 +14,6 @@ declare global {
   }
 }
 
-const cli = new URL('../../src/node/cli.ts', import.meta.url).pathname
-
 /** `tabkeeper signal --keep` in a process of its own, always at the same address. */
 export class LogServer {
   readonly folder = mkdtempSync(join(tmpdir(), 'tabkeeper-vote-'))
@@ -23,7 +22,7 @@ export class LogServer {
 
   async start(...more: string[]): Promise<void> {
     const port = this.url === '' ? '0' : new URL(this.url).port
-    const args = ['--import', import.meta.resolve('tsx'), cli, 'signal', '--listen', `127.0.0.1:${port}`]
+    const args = [...CLI, 'signal', '--listen', `127.0.0.1:${port}`]
     this.#process = spawn(process.execPath, [...args, '--keep', this.folder, ...more], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })

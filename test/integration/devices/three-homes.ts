@@ -4,8 +4,8 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { codeBlocks } from '../../fixtures/documents.ts'
+import { CLI } from '../../fixtures/prebuilt.ts'
 import type { Device } from './device.ts'
 import { type Ground, withChromiums } from './ground.ts'
 import { until } from './in-tab.ts'
@@ -17,9 +17,8 @@ export const HOMES = ['laptop', 'phone', 'guest'] as const
 /** Runs the hosting guide's first commands on the server, in this folder. */
 async function startAsInTheGuide(network: Network, origin: string, cwd: string): Promise<void> {
   const block = codeBlocks('docs/guides/hosting.md').find(({ code }) => code.startsWith('npx tabkeeper init'))
-  const cli = fileURLToPath(new URL('../../../src/node/cli.ts', import.meta.url))
   const script = String(block?.code)
-    .replaceAll('npx tabkeeper', `'${process.execPath}' --import '${import.meta.resolve('tsx')}' '${cli}'`)
+    .replaceAll('npx tabkeeper', `'${[process.execPath, ...CLI].join("' '")}'`)
     .replace('https://app.example.org', origin)
   assert.match(script, /--stun /)
   const server = spawn(...network.on('server', 'sh', '-ec', script), { cwd })

@@ -2,9 +2,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { SignalHealth } from '../../../src/node/index.ts'
+import { CLI } from '../../fixtures/prebuilt.ts'
 import { type Balancer, startNginx } from './nginx.ts'
 import { Postgres } from './postgres.ts'
-import { freePort, type Program, SOURCE_CLI, tabkeeper } from './process.ts'
+import { freePort, type Program, tabkeeper } from './process.ts'
 import { WorkerdHost } from './workerd.ts'
 
 /** A deployment of the signaling server with one of its stores. It keeps its address and its data. */
@@ -38,7 +39,7 @@ export abstract class CommandHost implements ServerHost {
   #flags: readonly string[] = []
   abstract readonly keep: string
 
-  constructor(count: number, cli = SOURCE_CLI) {
+  constructor(count: number, cli = CLI) {
     this.#count = count
     this.cli = cli
   }

@@ -1,5 +1,6 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { CLI } from '../../fixtures/prebuilt.ts'
 
 export { freePort } from '../../../bench/free-ports.ts'
 
@@ -50,13 +51,7 @@ export class Program {
   }
 }
 
-/** The arguments with which Node runs the command from its sources. */
-export const SOURCE_CLI: readonly string[] = [
-  ...['--import', 'tsx'],
-  new URL('../../../src/node/cli.ts', import.meta.url).pathname,
-]
-
-export const tabkeeper = (args: readonly string[], env: NodeJS.ProcessEnv = {}, cli = SOURCE_CLI): Program =>
+export const tabkeeper = (args: readonly string[], env: NodeJS.ProcessEnv = {}, cli = CLI): Program =>
   new Program(process.execPath, [...cli, ...args], { env: { ...process.env, ...env } })
 
 /** Runs a command to its end. */

@@ -8,7 +8,7 @@ import { cliOf } from '../../fixtures/releases/releases.ts'
 import { Client, hex, SNAPSHOT } from './client.ts'
 import { healthAt, LevelHost, PostgresHost } from './hosts.ts'
 import { startNginx } from './nginx.ts'
-import { SOURCE_CLI, tabkeeper } from './process.ts'
+import { tabkeeper } from './process.ts'
 import { WorkerdHost } from './workerd.ts'
 
 const CLI = [cliOf('0.4')]
@@ -36,7 +36,7 @@ test.each([
   await host.kill()
 
   if (host instanceof WorkerdHost) host.library = 'src/cloudflare/index.ts'
-  else host.cli = SOURCE_CLI
+  else host.cli = CLI
   await host.start()
   const reader = await Client.log(url, topic)
   expect([await isToday(url), reader.kept]).toEqual([true, kept])
@@ -52,7 +52,7 @@ test('a process of 0.4 and a new one share a database', async () => {
   onTestFinished(() => host.end())
   await host.start('--first-start')
   await host.programs[1]?.stop('SIGTERM')
-  host.cli = SOURCE_CLI
+  host.cli = CLI
   await host.startOne(1)
   const atBoth = <T>(act: (url: string) => Promise<T>): Promise<T[]> => Promise.all(host.urls.map(act))
   expect(await atBoth(isToday)).toEqual([false, true])

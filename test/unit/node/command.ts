@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { CLI } from '../../fixtures/prebuilt.ts'
 
 export interface CommandOptions {
   readonly env?: Record<string, string>
-  /** The file of a released command. Default: today's sources. */
+  /** The file of a released command. Default: today's command. */
   readonly cli?: string
   /**
    * Limits the size of its files (in blocks of 512 bytes, or 1024 in some shells), so that its disk
@@ -20,7 +21,7 @@ export class Command {
   output = ''
 
   constructor(args: readonly string[], { env = {}, cli, blocksMax }: CommandOptions = {}) {
-    const command = [process.execPath, ...(cli === undefined ? ['--import', 'tsx', 'src/node/cli.ts'] : [cli]), ...args]
+    const command = [process.execPath, ...(cli === undefined ? CLI : [cli]), ...args]
     const [file = '', ...rest] =
       blocksMax === undefined ? command : ['sh', '-c', `ulimit -f ${blocksMax}; exec "$@"`, 'sh', ...command]
     this.#child = spawn(file, rest, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })

@@ -7,9 +7,9 @@ import { afterEach, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
+import { CLI } from '../../fixtures/prebuilt.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-killed-'))
-const cli = new URL('../../../src/node/cli.ts', import.meta.url).pathname
 const over = new AbortController().signal
 let server: ChildProcess | null = null
 afterEach(() => {
@@ -19,7 +19,7 @@ afterEach(() => {
 
 /** Runs `tabkeeper signal --keep`, and resolves with its address. */
 async function start(...more: string[]): Promise<string> {
-  const args = ['--import', import.meta.resolve('tsx'), cli, 'signal', '--listen', '127.0.0.1:0', '--keep', folder]
+  const args = [...CLI, 'signal', '--listen', '127.0.0.1:0', '--keep', folder]
   const child = spawn(process.execPath, [...args, ...more], { stdio: ['ignore', 'pipe', 'pipe'] })
   server = child
   let said = ''

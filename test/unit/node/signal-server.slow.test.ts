@@ -6,6 +6,7 @@ import WebSocket from 'ws'
 import { runCommand } from '../../../src/node/commands.ts'
 import { addressInHeader } from '../../../src/node/net/address.ts'
 import { attachSignal, SignalServer } from '../../../src/node/signal/server.ts'
+import { CLI } from '../../fixtures/prebuilt.ts'
 import { Client } from '../../integration/servers/client.ts'
 import { refusedForGood } from './refused-permanently.ts'
 
@@ -318,7 +319,7 @@ describe('a signaling server', () => {
   })
 
   test('started by the command counts visitors by the header that it is given', async () => {
-    const command = ['--import', 'tsx', 'src/node/cli.ts', 'signal', '--listen', `${HOST}:0`]
+    const command = [...CLI, 'signal', '--listen', `${HOST}:0`]
     const limits = ['--connections-per-address', '1', '--address-header', 'x-real-ip']
     const child = spawn(process.execPath, [...command, ...limits], { stdio: ['ignore', 'pipe', 'ignore'] })
     ends.push(() => child.kill())
@@ -341,7 +342,7 @@ describe('a signaling server', () => {
   ])(
     'started by the command with %j reports whether pages may create ensembles',
     async (args, expected) => {
-      const command = ['--import', 'tsx', 'src/node/cli.ts', 'signal', '--listen', `${HOST}:0`, ...args]
+      const command = [...CLI, 'signal', '--listen', `${HOST}:0`, ...args]
       const env = { ...process.env, TABKEEPER_CHROMIUM: undefined }
       const child = spawn(process.execPath, command, { env, stdio: ['ignore', 'pipe', 'pipe'] })
       ends.push(() => child.kill())
