@@ -85,7 +85,8 @@ export async function runStages(stages: readonly Stage[]): Promise<readonly Resu
   }
   const ordinary = stages.filter(({ lane }) => lane === undefined)
   const background = stages.filter(({ lane }) => lane === 'background')
-  await Promise.all([drain(ordinary, background), drain(ordinary), drain(background)])
+  const light = stages.filter(({ lane }) => lane === 'light')
+  await Promise.all([drain(ordinary, light, background), drain(ordinary), drain(light, background), drain(background)])
   await drain(stages.filter(({ lane }) => lane === 'alone'))
   return results
 }

@@ -11,10 +11,11 @@ export interface Stage {
   readonly runner?: Runner
   readonly env?: Readonly<Record<string, string | undefined>>
   /**
-   * By default, two stages run concurrently. A `background` stage uses only virtual time, so it
-   * runs beside them at the lowest priority. An `alone` stage runs when all others have ended.
+   * By default, two stages run concurrently. One `light` stage, which needs at most one core, runs
+   * beside them, because browsers often wait. So does one `background` stage, at the lowest
+   * priority: it uses only virtual time. An `alone` stage runs when all others have ended.
    */
-  readonly lane?: 'background' | 'alone'
+  readonly lane?: 'light' | 'background' | 'alone'
 }
 
 type Work = Omit<Stage, 'name' | 'tier'>
@@ -27,6 +28,7 @@ const browser = (...args: string[]): Work => ({ ...npm('test:browser', ...args),
 const sim = (...args: string[]): Work => ({ ...npm('sim', ...args), lane: 'background' })
 const seeds = (profile: string, range: string): Work => sim('--profile', profile, '--seeds', range)
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
+const light = (work: Work): Work => ({ ...work, lane: 'light' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
 /** `.ci/run` selects the headless shell for all other tests. This undoes that. */
 const inWholeBrowser = (work: Work): Work => ({ ...work, env: { TABKEEPER_CHROMIUM: undefined } })
@@ -51,6 +53,9 @@ const MUTANT_SAMPLE = [
   'completion-without-lease',
 ]
 
+/** Words in the titles of the stories that guard data or locks, or that link two browsers. */
+const ENGINE_STORIES = ['data', 'lock', 'task', 'closed', 'crashes', 'reloaded', 'goes', 'browser joins']
+
 const TEST: Readonly<Record<string, Work>> = {
   unit: vitest('--project', 'quick*'),
   check: npm('check'),
@@ -61,13 +66,13 @@ const TEST: Readonly<Record<string, Work>> = {
 }
 
 const CI: Readonly<Record<string, Work>> = {
-  'unit-slow': vitest('--project', 'slow'),
-  servers: vitest('--config', 'test/integration/servers/vitest.config.ts'),
+  'unit-slow': light(vitest('--project', 'slow', '--maxWorkers', '1')),
+  servers: light(vitest('--config', 'test/integration/servers/vitest.config.ts')),
   'browser-1': shard(1),
   'browser-2': shard(2),
   'browser-3': shard(3),
   'browser-4': shard(4),
-  engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit'),
+  engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES),
   zookeeper: npm('test:zookeeper', 'zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
   'package-commands': npm('test:package', 'commands'),
   'package-bundlers': npm('test:package'),
