@@ -104,7 +104,10 @@ test('pages of several browsers, with and without a replica, send messages, make
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('pages of 0.3 and of this one hear each other, in order, in all browsers', async ({ browsers, complaints }) => {
+test('pages of 0.3 and of this one hear each other, in order, in all browsers @slow', async ({
+  browsers,
+  complaints,
+}) => {
   const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://${HOST}:${server.address.port}/`]
   const [a, b, c, thin] = (await browsers(4)) as [Page, Page, Page, Page]

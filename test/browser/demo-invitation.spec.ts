@@ -56,7 +56,7 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('a guest paints a share, and the measurement compares this device alone with both', async ({
+test('a guest paints a share, and the measurement compares this device alone with both @slow', async ({
   browser,
   openPage,
   complaints,

@@ -214,7 +214,7 @@ test('any page can ask the leader to step down', async ({ tabs }) => {
   }
 })
 
-test('voters are chosen by hand: at the leader, of members that are there, and an odd number of them', async ({
+test('voters are chosen by hand: at the leader, of members that are there, and an odd number of them @slow', async ({
   tabs,
 }) => {
   const pages = await tabs(4)

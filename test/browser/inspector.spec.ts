@@ -38,7 +38,7 @@ async function openWith(context: BrowserContext, body: string, policy = ''): Pro
   return page
 }
 
-test('a task that failed is retried and one that waits is cancelled, by keyboard, beside any styles', async ({
+test('a task that failed is retried and one that waits is cancelled, by keyboard, beside any styles @slow', async ({
   context,
 }) => {
   const page = await openWith(context, `<style>${STYLE}</style><main></main>`)

@@ -1,6 +1,6 @@
 import { expect, test } from './fixtures.ts'
 
-test('a newcomer to a large tree reports its download progress while it waits', async ({ tabs }) => {
+test('a newcomer to a large tree reports its download progress while it waits @slow', async ({ tabs }) => {
   const [one, two] = await tabs(2)
   if (one === undefined || two === undefined) throw new Error('no tabs')
   // The log has more entries than the leader keeps in memory (LIMITS.historyEntriesMax), so a

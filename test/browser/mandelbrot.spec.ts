@@ -19,7 +19,7 @@ function oneThread(samples: number): Uint8Array {
 const stateOf = (page: Page) => page.evaluate(() => globalThis.tabkeeperDemo.state())
 const done = async (page: Page) => (await stateOf(page)).makers.filter((maker) => maker !== null).length
 
-test('a worker tab crashes after 10 tiles, the leader after 30: the image is complete and right', async ({
+test('a worker tab crashes after 10 tiles, the leader after 30: the image is complete and right @slow', async ({
   openPage,
   crash,
 }) => {

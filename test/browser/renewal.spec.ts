@@ -87,7 +87,7 @@ test('a page that slept past its session timeout refreshes its data, rejoins its
   expect(took).toBeLessThan(6000)
 })
 
-test('a program that opens another keeper after a loss, and leaves the old one open, has one member and one worker', async () => {
+test('a program that opens another keeper after a loss, and leaves the old one open, has one member and one worker @slow', async () => {
   test.setTimeout(90_000)
   const [steady, second, sleeper] = [await puppets.open(), await puppets.open(), await puppets.open()]
   for (const tab of [steady, second]) await openKeeper(tab, 'reopens', 10_000, NO_GIVING_WAY)

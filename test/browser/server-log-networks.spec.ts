@@ -56,7 +56,7 @@ test('a new device opens alone over a round trip of 1.8 s, and gets no false not
   expect(notices).toContainEqual(expect.stringMatching(/The signaling server 127\.0\.0\.1:\d+ /))
 })
 
-test('a follower whose connections a router has forgotten writes again within seconds', async ({
+test('a follower whose connections a router has forgotten writes again within seconds @slow', async ({
   browsers,
   servers,
 }) => {

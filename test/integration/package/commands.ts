@@ -103,13 +103,19 @@ async function inAClone(start: string, folder: string): Promise<void> {
   await checkSite(join(folder, 'dist-demo'), `${folder}-browser`)
 }
 
-/** Rejects with what a command printed that did not do what its document says. */
-export async function checkCommands(tarball: string, temporary: string): Promise<void> {
+function commandsOfReadme(): { readonly install: string; readonly start: string } {
   const [readme = ''] = blocksOf(TEST, 'README.md', 1)
   const [install = '', start = '', test = '', ...others] = readme.split('\n').filter((line) => line !== '')
   // The third line is what runs this test, too.
   if (!test.startsWith('npm test ') || others.length > 0)
     throw new Error(`The README has commands that ${TEST} does not run.`)
-  await inAnApplication(install.replace('tabkeeper', tarball), join(temporary, 'commands'))
-  await inAClone(start, join(temporary, 'clone'))
+  return { install, start }
 }
+
+/** Rejects with the output of a command for users that did not do what its document says. */
+export const checkCommands = (tarball: string, temporary: string): Promise<void> =>
+  inAnApplication(commandsOfReadme().install.replace('tabkeeper', tarball), join(temporary, 'commands'))
+
+/** Does the same for the commands for developers, which build the package and the whole site. */
+export const checkClone = (temporary: string): Promise<void> =>
+  inAClone(commandsOfReadme().start, join(temporary, 'clone'))

@@ -2,7 +2,7 @@
 // and runs the README's first example there in two tabs of Chromium at once. `npm run test:package`
 // tries the quick set-ups, `-- --all` all of them, `-- NAME…` those whose names hold one of the
 // words, `-- commands` the commands of README and guides, and `-- testing` the examples of the
-// testing guide. `-- tutorial` follows the tutorial.
+// testing guide. `-- tutorial` follows the tutorial, and `-- clone` runs the developers' commands.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -12,7 +12,7 @@ import { launchChromium } from '../../browser/chromium.ts'
 import { buildPackage } from '../../fixtures/prebuilt.ts'
 import { program } from './app.ts'
 import { checkBrowserNames } from './browser-names.ts'
-import { checkCommands } from './commands.ts'
+import { checkClone, checkCommands } from './commands.ts'
 import { checkDeclarations } from './declarations.ts'
 import { checkOtherPlatforms } from './other-platforms.ts'
 import { npmInstall, run } from './run.ts'
@@ -167,6 +167,10 @@ try {
   if (all || words.includes('commands')) {
     await checkCommands(tarball, temporary)
     say('the commands of README and guides do what they say')
+  }
+  if (all || words.includes('clone')) {
+    await checkClone(temporary)
+    say('the commands for developers work in a clone')
   }
   for (const setup of chosen) {
     try {

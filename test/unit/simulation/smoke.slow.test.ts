@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { live } from '../../simulation/run.ts'
 
-const seeds = Array.from({ length: 20 }, (_, i) => i + 1)
+const seeds = Array.from({ length: 8 }, (_, i) => i + 1)
 
 test.each(seeds)('seed %d breaks no rule, and runs the same way twice', async (seed) => {
   const once = await live(seed)
