@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import { APPEND } from '../../../src/base/server-log-protocol.ts'
+import { CLI } from '../../fixtures/prebuilt.ts'
 import { exampleOf } from '../../fixtures/releases/examples.ts'
 import { cliOf } from '../../fixtures/releases/releases.ts'
 import { Client, hex, SNAPSHOT } from './client.ts'
@@ -11,14 +12,14 @@ import { startNginx } from './nginx.ts'
 import { tabkeeper } from './process.ts'
 import { WorkerdHost } from './workerd.ts'
 
-const CLI = [cliOf('0.4')]
+const RELEASED_CLI = [cliOf('0.4')]
 const ask = async (url: string, route: string, message: object) => (await Client.to(url, route)).ask(message)
 /** Only today's server answers the message `ice`. */
 const isToday = async (url: string): Promise<boolean> => 'ice' in (await ask(url, hex(), { type: 'ping', links: true }))
 
 test.each([
-  ['a folder', () => new LevelHost(CLI)],
-  ['a database', () => new PostgresHost(1, CLI)],
+  ['a folder', () => new LevelHost(RELEASED_CLI)],
+  ['a database', () => new PostgresHost(1, RELEASED_CLI)],
   ['a Durable Object', () => new WorkerdHost(undefined, 'test/fixtures/releases/0.4/cloudflare.js')],
 ])('%s that 0.4 has written opens whole', async (_, make) => {
   const host = make()
@@ -48,7 +49,7 @@ test.each([
 })
 
 test('a process of 0.4 and a new one share a database', async () => {
-  const host = new PostgresHost(2, CLI)
+  const host = new PostgresHost(2, RELEASED_CLI)
   onTestFinished(() => host.end())
   await host.start('--first-start')
   await host.programs[1]?.stop('SIGTERM')
