@@ -13,7 +13,7 @@ const BACKLOGGED_ROUNDS = 2
 const MEAN_ROUNDS = 3
 /** The first and the longest pause after lanes that did not help, in milliseconds. */
 const PAUSES = [4000, 300_000] as const
-/** A pause ends below this share of the goodput that lanes did not raise, because now they may. */
+/** A pause ends early if the goodput falls below this share of `before`, as lanes may help now. */
 const COLLAPSE_SHARE = 0.5
 
 /** `before` is the goodput without the lanes that were added last. */
