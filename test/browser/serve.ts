@@ -4,23 +4,12 @@ import type { AddressInfo } from 'node:net'
 import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { deserialize, serialize } from 'node:v8'
-import { build, createServer, type Plugin, type ViteDevServer } from 'vite'
+import { createServer, type ViteDevServer } from 'vite'
 import { IS_PREBUILT } from '../fixtures/prebuilt.ts'
-import { edited, type Mutant } from '../simulation/mutant.ts'
+import type { Mutant } from '../simulation/mutant.ts'
+import { buildModules, buildPages, MODULE_GROUPS, type Site } from './site.ts'
 
 const THIS_CHECKOUT = join(dirname(fileURLToPath(import.meta.url)), '../..')
-
-/**
- * These pages are built once, so that each loads a few files instead of some two hundred modules.
- */
-const PAGES = [
-  'index.html',
-  'test/browser/pages/blank.html',
-  'test/browser/pages/files.html',
-  'test/browser/pages/platform.html',
-  'bench/pages/ensemble.html',
-  'bench/pages/tasks.html',
-]
 
 /**
  * Released builds are served as they are. Vite would add its client, which connects to a fixed port
@@ -38,6 +27,7 @@ const RELEASED_PAGE = `<!doctype html>
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
   '.js': 'text/javascript',
+  '.ts': 'text/javascript',
   '.css': 'text/css',
 }
 
@@ -47,42 +37,18 @@ export interface Serving {
   close(): Promise<void>
 }
 
-/** Applies a mutant to the sources as they are read. */
-const mutating = ({ name, edits }: Mutant): Plugin => ({
-  name: 'mutant',
-  enforce: 'pre',
-  transform: (source, id) =>
-    edits.filter(({ file }) => id.endsWith(file)).reduce((text, edit) => edited(name, text, edit), source),
-})
-
-/** The built pages and their assets, by their paths in the site. */
-type Site = ReadonlyMap<string, string | Uint8Array>
-
 const SAVED_SITE = join(THIS_CHECKOUT, 'out/test-site')
 
-export const saveSite = async (): Promise<void> => writeFile(SAVED_SITE, serialize(await buildSite(THIS_CHECKOUT)))
-
-async function buildSite(top: string, mutant?: Mutant): Promise<Site> {
-  const built = await build({
-    ...(mutant && { plugins: [mutating(mutant)], worker: { plugins: () => [mutating(mutant)] } }),
-    root: top,
-    configFile: join(top, 'vite.config.ts'),
-    base: '/',
-    logLevel: 'warn',
-    // Stack traces stay readable, and nothing is on the disk that another run could find.
-    build: {
-      write: false,
-      minify: false,
-      rolldownOptions: { input: PAGES.map((page) => join(top, page)), checks: { pluginTimings: false } },
-    },
-  })
-  if (!('output' in built)) throw new Error('The pages were not built in one go.')
-  return new Map(built.output.map((file) => [`/${file.fileName}`, file.type === 'chunk' ? file.code : file.source]))
+/** Builds the whole site once, for all stages of a run. */
+export async function saveSite(): Promise<void> {
+  const files = [...(await buildPages(THIS_CHECKOUT))]
+  for (const group of MODULE_GROUPS) files.push(...(await buildModules(THIS_CHECKOUT, group)))
+  await writeFile(SAVED_SITE, serialize(new Map(files)))
 }
 
 /**
- * Serves the project's sources one by one, for a test that imports a module which the built pages
- * do not export. It watches no file, because a page that reloads during a test loses its replica.
+ * Serves the project's sources one by one, for a test that imports a module which the built site
+ * lacks. It watches no file, because a page that reloads during a test loses its replica.
  */
 const serveSources = (top: string): Promise<ViteDevServer> =>
   createServer({
@@ -99,14 +65,25 @@ const serveSources = (top: string): Promise<ViteDevServer> =>
  */
 export async function serve(top = THIS_CHECKOUT, mutant?: Mutant): Promise<Serving> {
   const isSaved = IS_PREBUILT && top === THIS_CHECKOUT && mutant === undefined
-  const site: Site = isSaved ? deserialize(await readFile(SAVED_SITE)) : await buildSite(top, mutant)
+  const site: Site = isSaved ? deserialize(await readFile(SAVED_SITE)) : await buildPages(top, mutant)
+  const builds = new Map<readonly string[], Promise<Site>>()
+  /** Builds a group of modules at the first request for one of them, because few tests need it. */
+  const builtFile = async (path: string): Promise<string | Uint8Array | undefined> => {
+    const group = MODULE_GROUPS.find((one) => one.includes(path.slice(1)))
+    if (group !== undefined && !site.has(path)) {
+      const build = builds.get(group) ?? buildModules(top, group, mutant)
+      builds.set(group, build)
+      for (const [name, file] of await build) site.set(name, file)
+    }
+    return site.get(path)
+  }
   let sources: Promise<ViteDevServer> | null = null
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')
     const path = pathname === '/' ? '/index.html' : pathname
     if (RELEASED.test(path) && path.endsWith('/'))
       return void response.writeHead(200, { 'content-type': 'text/html' }).end(RELEASED_PAGE)
-    const body = RELEASED.test(path) ? await readFile(join(top, path)) : site.get(path)
+    const body = await (RELEASED.test(path) ? readFile(join(top, path)) : builtFile(path))
     if (body === undefined) {
       sources ??= serveSources(top)
       return (await sources).middlewares(request, response)
