@@ -1,6 +1,7 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { loadRelease, open, settled } from './in-page.ts'
+import { SECRET as secret } from './secret.ts'
 
 declare global {
   interface Window {
@@ -14,7 +15,6 @@ interface Camera {
 }
 
 const HOST = '127.0.0.1'
-const secret = 'correct horse battery staple'
 
 /** Opens the channel `room`, in which each page shows its name, and notes what is said there. */
 const enterRoom = (page: Page, name: string) =>

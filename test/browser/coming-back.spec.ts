@@ -1,6 +1,7 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open, settled } from './in-page.ts'
+import { SECRET } from './secret.ts'
 
 /*
  * Two people close their browsers, and one of them comes back alone. Each page has a browser of its
@@ -23,7 +24,7 @@ const DEVICES = ["Ann's laptop", "Bob's phone"]
 const openAt = ({ page, device }: Person, ensemble: string) =>
   open(page, ensemble, {
     signaling: [`ws://127.0.0.1:${server.address.port}/`],
-    secret: 'a secret of 16 bytes or more',
+    secret: SECRET,
     device,
   })
 

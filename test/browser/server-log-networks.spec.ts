@@ -1,13 +1,15 @@
 // The vote is at the server, and the way there is slow or breaks without a sign.
+
 import { expect, type Page } from './fixtures.ts'
 import { inspect, open } from './in-page.ts'
 import { Relay } from './relay.ts'
+import { SECRET } from './secret.ts'
 import { type Servers, test } from './servers.ts'
 
 const relays: Relay[] = []
 test.afterEach(() => Promise.all(relays.splice(0).map((relay) => relay.close())))
 
-const optionsOf = ({ url }: Relay) => ({ signaling: [url], secret: 'correct horse battery staple' })
+const optionsOf = ({ url }: Relay) => ({ signaling: [url], secret: SECRET })
 
 /** Starts a server, and returns two relays to it. */
 async function startServer(servers: Servers): Promise<readonly [Relay, Relay]> {

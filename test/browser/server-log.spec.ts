@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, open } from './in-page.ts'
+import { SECRET } from './secret.ts'
 
 /*
  * The signaling server keeps what pages have saved. The two browsers are never open at the same
@@ -23,7 +24,7 @@ test.afterEach(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-const shared = () => ({ signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: 'a secret of 16 bytes or more' })
+const shared = () => ({ signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: SECRET })
 
 declare global {
   interface Window {

@@ -6,6 +6,7 @@ import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
+import { SECRET } from './secret.ts'
 
 /*
  * Rows of the table "Several devices" in docs/guides/disasters.md that no other test plays. Each
@@ -29,7 +30,7 @@ const keep = () => join(folder, 'kept')
 const start = async (more: Partial<Parameters<typeof SignalServer.start>[0]> = {}): Promise<void> => {
   server = await SignalServer.start({ listen: HERE, founding: { youth: 0 }, ...more })
 }
-const shared = () => ({ signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: 'a secret of 16 bytes or more' })
+const shared = () => ({ signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: SECRET })
 
 /** The server ends. Returns what starts it again at the same address. */
 async function stop(): Promise<(firstStart?: boolean) => Promise<void>> {

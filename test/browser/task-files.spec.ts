@@ -1,6 +1,7 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open, settled } from './in-page.ts'
+import { SECRET } from './secret.ts'
 
 declare global {
   interface Window {
@@ -146,7 +147,7 @@ test('40 photos of 4 MB become thumbnails over three tabs, of which one is crash
 /** A signaling server, and the options with which pages of several browsers use it. */
 async function meeting() {
   const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
-  const options = { signaling: [`ws://${HOST}:${server.address.port}/`], secret: 'correct horse battery staple' }
+  const options = { signaling: [`ws://${HOST}:${server.address.port}/`], secret: SECRET }
   return { server, options }
 }
 

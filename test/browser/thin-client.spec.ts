@@ -6,11 +6,11 @@ import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, LONG_SESSION, open, settled, whenGone } from './in-page.ts'
+import { SECRET as secret } from './secret.ts'
 import { starveWebRtc } from './starve-webrtc.ts'
 
 const HOST = '127.0.0.1'
 const HERE = { host: HOST, port: 0 }
-const secret = 'correct horse battery staple'
 
 const enter = (page: Page, invitation: string) =>
   page.evaluate(async (text) => {

@@ -1,6 +1,7 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, open } from './in-page.ts'
+import { SECRET } from './secret.ts'
 
 /*
  * One person invites another. Each page has a browser of its own.
@@ -12,7 +13,7 @@ test.beforeAll(async () => {
 })
 test.afterAll(() => server.close())
 
-const shared = () => ({ signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: 'a secret of 16 bytes or more' })
+const shared = () => ({ signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: SECRET })
 
 interface Jobs {
   readonly size: { readonly in: Blob; readonly out: number }
