@@ -1,6 +1,6 @@
 // Derives from modules.json: a tsconfig for each module, so that the compiler enforces which module
-// may import which; tsconfig.json; and the import bans in biome.json. With `--check` it writes
-// nothing, and exits with 1 if a file differs.
+// may import which; tsconfig.json; and the import bans and plugins in biome.json. With `--check` it
+// writes nothing, and exits with 1 if a file differs.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -117,6 +117,18 @@ export function biomeOverrides() {
   })
 }
 
+/** Biome runs each of our own rules only on the modules that it concerns, because they are slow. */
+function biomePlugins() {
+  const modules = Object.entries(table.modules)
+  const deterministic = modules.filter(([, { pure, clockless }]) => pure || clockless)
+  const forBrowsers = modules.filter(([name]) => name !== 'node')
+  const globOf = (some) => `**/src/{${some.map(([name]) => name).join(',')}}/**`
+  return [
+    { path: './scripts/entropy.grit', includes: [globOf(deterministic)] },
+    { path: './scripts/browsers.grit', includes: [globOf(forBrowsers), '**/workers/**'] },
+  ]
+}
+
 const check = process.argv.includes('--check')
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   let wrong = 0
@@ -136,6 +148,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const own = (biome.overrides ?? []).filter(
     (one) => !(one.includes?.length === 1 && /^src\/\w+\/\*\*$/.test(one.includes[0])),
   )
-  put('biome.json', json({ ...biome, overrides: [...own, ...biomeOverrides()] }))
+  put('biome.json', json({ ...biome, plugins: biomePlugins(), overrides: [...own, ...biomeOverrides()] }))
   process.exit(wrong ? 1 : 0)
 }
