@@ -4,35 +4,46 @@ import { workerTexts } from './scripts/worker-texts.ts'
 
 const named = (suffix: string): string => `test/{unit,scenarios,conformance,simulation}/**/*${suffix}.test.ts`
 
-/** Tests of the modules that depend on no global state. */
-const PURE =
-  /^(unit\/(base|channels|client|files|jute|mesh|recipes|replica|sessions|signaling|simulation|storage|tasks|transport|tree|zab)|scenarios|conformance)\//
-/** A test file that matches replaces or watches globals, and so needs a process of its own. */
-const USES_GLOBALS = /\bvi\.|globalThis|\bprocess\.|\/auto'|steady-time|@vitest-environment/
+/** The modules that depend on no global state, and on no plugin of a bundler. */
+const PURE = 'base|channels|client|files|jute|mesh|recipes|replica|sessions|signaling|storage|tasks|transport|tree|zab'
+const TESTS_PURE_CODE = new RegExp(`^(unit/(${PURE}|simulation)|scenarios|conformance)/.*\\.test\\.ts$`)
+/**
+ * A test file that matches replaces or measures globals, and so needs a process of its own. Spies
+ * do not count, because Vitest removes them after each file.
+ */
+const USES_GLOBALS =
+  /\bvi\.(?!fn|spyOn|restoreAllMocks|waitFor)|globalThis|\bprocess\.(?!env)|\/auto'|steady-time|garbage\.ts|@vitest-environment/
+/** These tests send megabytes of paths, which takes several times as long in code optimized for others. */
+const SENDS_LONG_PATHS = /^unit\/(sessions\/.*|client\/.*|replica\/large)\.slow/
 
-/** Quick test files that can share a process. That saves a third of the time, in imports. */
+/** Test files that share a process, and with it the imported modules and their optimized code. */
 const SHARING = readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })
   .map((name) => name.replaceAll('\\', '/'))
-  .filter((name) => name.endsWith('.test.ts') && PURE.test(name))
+  .filter((name) => TESTS_PURE_CODE.test(name) && !SENDS_LONG_PATHS.test(name) && !name.includes('.nightly.'))
   .map((name) => `test/${name}`)
-  .filter(
-    (path) =>
-      !/\.(slow|nightly)\./.test(path) && !USES_GLOBALS.test(readFileSync(new URL(path, import.meta.url), 'utf8')),
-  )
+  .filter((path) => !USES_GLOBALS.test(readFileSync(new URL(path, import.meta.url), 'utf8')))
+const isSlow = (path: string): boolean => path.includes('.slow.')
+
+/**
+ * Node imports the pure modules itself, because Vitest turns each use of an imported name into a
+ * call of a getter. Vitest can then neither mock nor watch them, so only slow tests do this.
+ */
+const NATIVE_IMPORTS = {
+  execArgv: ['--import', 'tsx'],
+  server: { deps: { external: [new RegExp(`/src/(${PURE})/`)] } },
+}
 
 export default defineConfig({
   plugins: [workerTexts()],
   test: {
     // A file that takes more than about a second is `.slow`, and one that takes minutes `.nightly`.
     projects: [
-      { extends: true, test: { name: 'quick', include: SHARING, isolate: false } },
-      {
-        extends: true,
-        test: { name: 'quick-isolated', include: [named('')], exclude: [...SHARING, named('.{slow,nightly}')] },
-      },
-      { extends: true, test: { name: 'slow', include: [named('.slow')] } },
-      { extends: true, test: { name: 'nightly', include: [named('.nightly')] } },
-    ],
+      { name: 'quick', include: SHARING.filter((path) => !isSlow(path)), isolate: false },
+      { name: 'quick-isolated', include: [named('')], exclude: [...SHARING, named('.{slow,nightly}')] },
+      { name: 'slow', include: SHARING.filter(isSlow), isolate: false, ...NATIVE_IMPORTS },
+      { name: 'slow-isolated', include: [named('.slow')], exclude: SHARING },
+      { name: 'nightly', include: [named('.nightly')] },
+    ].map((test) => ({ extends: true, test })),
     environment: 'node',
     // Only a test that hangs takes that long, also on a busy machine.
     testTimeout: 120_000,

@@ -66,7 +66,7 @@ const TEST: Readonly<Record<string, Work>> = {
 }
 
 const CI: Readonly<Record<string, Work>> = {
-  'unit-slow': light(vitest('--project', 'slow', '--maxWorkers', '1')),
+  'unit-slow': light(vitest('--project', 'slow*')),
   servers: light(vitest('--config', 'test/integration/servers/vitest.config.ts')),
   'browser-1': shard(1),
   'browser-2': shard(2),
