@@ -329,7 +329,13 @@ export class Stage {
   }
 }
 
-export const key = (from: ReplicaId, to: ReplicaId): string => `${from}→${to}`
+const keys: string[][] = []
+/** Returns the name of a link's direction. Names are cached, because hashing new strings is slow. */
+export function key(from: ReplicaId, to: ReplicaId): string {
+  keys[from] ??= []
+  keys[from][to] ??= `${from}→${to}`
+  return keys[from][to]
+}
 const both = (a: ReplicaId, b: ReplicaId): [ReplicaId, ReplicaId][] => [
   [a, b],
   [b, a],

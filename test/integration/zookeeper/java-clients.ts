@@ -55,9 +55,13 @@ interface Told {
 }
 
 async function run(program: string, port: number): Promise<Told> {
-  const java = spawn('java', ['-cp', CLASS_PATH, join(SOURCES, `${program}.java`), `${HOST}:${port}`], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
+  const java = spawn(
+    'java',
+    ['-XX:TieredStopAtLevel=1', '-cp', CLASS_PATH, join(SOURCES, `${program}.java`), `${HOST}:${port}`],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    },
+  )
   let [printed, logged] = ['', '']
   java.stdout.on('data', (chunk) => {
     printed += chunk
