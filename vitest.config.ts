@@ -8,11 +8,12 @@ const named = (suffix: string): string => `test/{unit,scenarios,conformance,simu
 const PURE = 'base|channels|client|files|jute|mesh|recipes|replica|sessions|signaling|storage|tasks|transport|tree|zab'
 const TESTS_PURE_CODE = new RegExp(`^(unit/(${PURE}|simulation)|scenarios|conformance)/.*\\.test\\.ts$`)
 /**
- * A test file that matches replaces or measures globals, and so needs a process of its own. Spies
- * do not count, because Vitest removes them after each file.
+ * A test file that matches replaces or measures globals, and so needs a process of its own. Vitest
+ * removes spies after each file, so only those on the console count: some warnings appear only once
+ * in a process.
  */
 const USES_GLOBALS =
-  /\bvi\.(?!fn|spyOn|restoreAllMocks|waitFor)|globalThis|\bprocess\.(?!env)|\/auto'|steady-time|garbage\.ts|@vitest-environment/
+  /\bvi\.(?!fn|spyOn\((?!console)|restoreAllMocks|waitFor)|globalThis|\bprocess\.(?!env)|\/auto'|steady-time|garbage\.ts|@vitest-environment/
 /** These tests send megabytes of paths, which takes several times as long in code optimized for others. */
 const SENDS_LONG_PATHS = /^unit\/(sessions\/.*|client\/.*|replica\/large)\.slow/
 
