@@ -18,7 +18,7 @@ test('tabs, clients and gateways of incompatible releases are refused, and both 
   tabs,
   servers,
 }) => {
-  test.setTimeout(120_000)
+  test.setTimeout(REFUSED_RELEASES.length * 120_000)
   const signal = await servers.signal()
   for (const release of REFUSED_RELEASES) {
     const name = `app-${release}`
