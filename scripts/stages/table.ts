@@ -11,7 +11,7 @@ export interface Stage {
   readonly runner?: Runner
   readonly env?: Readonly<Record<string, string | undefined>>
   /**
-   * By default, two stages run concurrently. One `light` stage, which needs at most one core, runs
+   * By default, two stages run concurrently. One `light` stage, which opens few pages or none, runs
    * beside them, because browsers often wait. So does one `background` stage, at the lowest
    * priority: it uses only virtual time. An `alone` stage runs when all others have ended.
    */
@@ -73,15 +73,15 @@ const CI: Readonly<Record<string, Work>> = {
   'browser-3': shard(3),
   'browser-4': shard(4),
   engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES),
-  zookeeper: npm('test:zookeeper', 'zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
-  'package-commands': npm('test:package', 'commands'),
-  'package-bundlers': npm('test:package'),
+  zookeeper: light(npm('test:zookeeper', 'zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes')),
+  'package-commands': light(npm('test:package', 'commands')),
+  'package-bundlers': light(npm('test:package')),
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
   'nemesis-pgbouncer': nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process'),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
-  'package-tutorial': npm('test:package', 'tutorial'),
-  weigh: npm('weigh'),
+  'package-tutorial': light(npm('test:package', 'tutorial')),
+  weigh: light(npm('weigh')),
   devices: alone(inWholeBrowser(npm('test:devices', 'homes'))),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
   'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
