@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
+import type { ReplicaId } from '../../../src/base/ids.ts'
 import { EPOCH_MAX, makeZxid } from '../../../src/base/zxid.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { encodeMessage } from '../../../src/transport/codec.ts'
@@ -9,11 +9,10 @@ import type { Message } from '../../../src/zab/messages.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 import { anyMessage } from '../transport/messages.ts'
-import { helloOf, type Tab, threeVoters } from './tabs.ts'
+import { helloOf, nextLinkId, type Tab, threeVoters } from './tabs.ts'
 
 /** A member that knows the secret and is hostile. It has never been a voter. */
 const HOSTILE = 9 as ReplicaId
-let links = 1000
 
 interface HostileLink {
   readonly bytes: ByteChannel
@@ -31,10 +30,9 @@ async function ensemble() {
 async function connectHostile(tab: Tab): Promise<HostileLink> {
   const [bytes, far] = memoryLinkPair()
   let closed = false
-  const id = (): LinkId => ++links as LinkId
   const [link, theirs] = await Promise.all([
-    openPeerLink(bytes, helloOf(HOSTILE, 1), { linkId: id() }),
-    openPeerLink(far, helloOf(tab.id, tab.disk.incarnation), { linkId: id() }),
+    openPeerLink(bytes, helloOf(HOSTILE, 1), { linkId: nextLinkId() }),
+    openPeerLink(far, helloOf(tab.id, tab.disk.incarnation), { linkId: nextLinkId() }),
   ])
   link.onmessages = () => undefined
   link.onclose = () => {

@@ -103,13 +103,16 @@ export async function link(a: Linked, b: Linked): Promise<void> {
   const ends = memoryLinkPair()
   const open = async (tab: Linked, end: ByteChannel): Promise<void> => {
     const hello = helloOf(tab.id, tab.disk.incarnation, tab.browser)
-    const opened = await openPeerLink(end, hello, { linkId: ++links as LinkId, knownIncarnation: () => undefined })
+    const opened = await openPeerLink(end, hello, { linkId: nextLinkId(), knownIncarnation: () => undefined })
     tab.links.push(end)
     tab.replica.linkOpened(opened)
   }
   await Promise.all([open(a, ends[0]), open(b, ends[1])])
 }
+
 let links = 0
+/** Returns an id that no other link has, even among the test files that share this process. */
+export const nextLinkId = (): LinkId => ++links as LinkId
 
 export async function linkAll(tabs: readonly Tab[]): Promise<void> {
   for (const [i, a] of tabs.entries()) for (const b of tabs.slice(i + 1)) await link(a, b)
