@@ -14,7 +14,7 @@ const TESTS_PURE_CODE = new RegExp(`^(unit/(${PURE}|simulation)|scenarios|confor
  */
 const USES_GLOBALS =
   /\bvi\.(?!fn|spyOn\((?!console)|restoreAllMocks|waitFor)|globalThis|\bprocess\.(?!env)|\/auto'|steady-time|garbage\.ts|@vitest-environment/
-/** These tests send megabytes of paths, which takes several times as long in code optimized for others. */
+/** These tests send megabytes of paths, which is much slower in code optimized for others. */
 const SENDS_LONG_PATHS = /^unit\/(sessions\/.*|client\/.*|replica\/large)\.slow/
 
 /** Test files that share a process, and with it the imported modules and their optimized code. */

@@ -68,7 +68,7 @@ async function bundle(
   return new Map(built.output.map((file) => [`/${file.fileName}`, file.type === 'chunk' ? file.code : file.source]))
 }
 
-/** Builds the pages of the checkout at `top`. With a `mutant`, their library is broken on purpose. */
+/** Builds the pages of the checkout at `top`. A `mutant` breaks their library on purpose. */
 export async function buildPages(top: string, mutant?: Mutant): Promise<Site> {
   const { plugin, fileOf } = pageChunks(top, false)
   const codeSplitting = { includeDependenciesRecursively: false, groups: [{ name: fileOf, debugName: 'page' }] }

@@ -330,7 +330,7 @@ export class Stage {
 }
 
 const keys: string[][] = []
-/** Returns the name of a link's direction. Names are cached, because hashing new strings is slow. */
+/** Returns the name of a link's direction. Names are cached, to hash each only once. */
 export function key(from: ReplicaId, to: ReplicaId): string {
   keys[from] ??= []
   keys[from][to] ??= `${from}→${to}`

@@ -14,7 +14,7 @@ interface Module {
 const modules = Object.entries<Module>(JSON.parse(readFileSync(join(top, 'modules.json'), 'utf8')).modules)
 const FOLDERS = [...modules.map(([name]) => `src/${name}`), 'workers']
 
-/** Lints this call in each folder of an empty project, and returns those where a plugin refuses it. */
+/** Lints this call in each folder of an empty project, and returns those that refuse it. */
 function foldersThatRefuse(call: string): string[] {
   const cwd = mkdtempSync(join(tmpdir(), 'tabkeeper-lint-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
