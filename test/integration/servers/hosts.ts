@@ -26,8 +26,14 @@ export interface ServerHost {
   end(): Promise<void>
 }
 
-export const healthAt = async (url: string): Promise<SignalHealth> =>
-  (await fetch(new URL('/health', url.replace('ws:', 'http:')))).json() as Promise<SignalHealth>
+/**
+ * Returns a server's health. Each request has its own connection: a concurrent test can block this
+ * process beyond the keep-alive timeout, and the server would then reset a reused one.
+ */
+export async function healthAt(url: string): Promise<SignalHealth> {
+  const response = await fetch(new URL('/health', url.replace('ws:', 'http:')), { headers: { connection: 'close' } })
+  return (await response.json()) as SignalHealth
+}
 
 /** Processes of `tabkeeper signal` with one `--keep`. */
 export abstract class CommandHost implements ServerHost {
