@@ -1,7 +1,8 @@
-import { execFileSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import pg from 'pg'
 import { freePort, Program } from './process.ts'
 
@@ -27,7 +28,7 @@ export class Postgres {
     const server = new Postgres()
     if (server.#user.uid !== undefined) chownSync(server.#folder, NOBODY, NOBODY)
     const args = ['-D', 'data', '-U', 'tabkeeper', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
-    execFileSync(programOf('initdb'), args, { ...server.#user, stdio: 'pipe' })
+    await promisify(execFile)(programOf('initdb'), args, server.#user)
     server.#port = await freePort()
     await server.start()
     return server
