@@ -12,8 +12,8 @@ import { Play } from './play.ts'
 import { serveApplication } from './site.ts'
 import { STORIES } from './stories.ts'
 
-/** A story that takes longer hangs. */
-const PATIENCE_MS = 60_000
+/** A story that takes longer hangs. On busy cores, starting a second Firefox can take a minute. */
+const PATIENCE_MS = 180_000
 const top = fileURLToPath(new URL('../../..', import.meta.url))
 
 const onlyLacks = process.argv.includes('--lacks')
