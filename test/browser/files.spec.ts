@@ -9,6 +9,7 @@ import { chromiumArgs } from './chromium.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { PART, partAt } from './pages/known-bytes.ts'
 import { costOf } from './process-cost.ts'
+import { SECRET } from './secret.ts'
 
 const PAGE = '/test/browser/pages/files.html'
 const SIZE = 5_000_001
@@ -55,7 +56,7 @@ test('pages of one browser share a file on its disk for as long as its task is t
 
 test('a file is in a second browser before it is added, and comes to a third from there', async ({ browsers }) => {
   const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
-  const options = { signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: 'photos of cats' }
+  const options = { signaling: [`ws://127.0.0.1:${server.address.port}/`], secret: SECRET }
   const pages = (await browsers(3)) as [Page, Page, Page]
   for (const page of pages) {
     await page.goto(PAGE)

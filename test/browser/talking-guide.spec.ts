@@ -3,6 +3,7 @@ import { blocksOf } from '../fixtures/documents.ts'
 import { start } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open, settled } from './in-page.ts'
+import { SECRET } from './secret.ts'
 
 const [room = '', cursors = '', offer = '', call = ''] = blocksOf(
   'test/browser/talking-guide.spec.ts',
@@ -19,7 +20,7 @@ test('the examples of the talking guide work between three browsers, of which on
   const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://127.0.0.1:${server.address.port}/`]
   const [a, b, c] = (await browsers(3)) as [Page, Page, Page]
-  for (const page of [a, b, c]) await open(page, 'guide', { signaling, secret: 'correct horse battery staple' })
+  for (const page of [a, b, c]) await open(page, 'guide', { signaling, secret: SECRET })
   await settled([a, b, c])
 
   await start(a, room)

@@ -240,10 +240,12 @@ export class Network {
   }
 
   connected(a: ReplicaId, b: ReplicaId): boolean {
-    return [...this.#wires].some(({ ends }) => {
-      const ids = [ends[0].self.id, ends[1].self.id]
-      return ids.includes(a) && ids.includes(b) && ends[0].open && ends[1].open
-    })
+    for (const { ends } of this.#wires) {
+      const one = ends[0].self.id
+      const other = ends[1].self.id
+      if ((one === a || other === a) && (one === b || other === b) && ends[0].open && ends[1].open) return true
+    }
+    return false
   }
 
   /** Opens a new link. An older link of the same pair may still be half open. */
