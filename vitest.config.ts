@@ -37,7 +37,7 @@ const NATIVE_IMPORTS = {
 export default defineConfig({
   plugins: [workerTexts()],
   test: {
-    // A file that takes more than about a second is `.slow`, and one that takes minutes `.nightly`.
+    // docs/testing.md says which files are `.slow` or `.nightly`.
     projects: [
       { name: 'quick', include: SHARING.filter((path) => !isSlow(path)), isolate: false },
       { name: 'quick-isolated', include: [named('')], exclude: [...SHARING, named('.{slow,nightly}')] },

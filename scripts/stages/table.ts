@@ -69,11 +69,11 @@ const CI: Readonly<Record<string, Work>> = {
   'unit-slow': light(vitest('--project', 'slow*')),
   servers: light(vitest('--config', 'test/integration/servers/vitest.config.ts')),
   'browser-1': shard(1),
-  'browser-2': shard(2),
-  'browser-3': shard(3),
   'browser-4': shard(4),
+  'browser-2': shard(2),
   engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES),
-  zookeeper: light(npm('test:zookeeper', 'zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes')),
+  'browser-3': shard(3),
+  zookeeper: light(npm('test:zookeeper', 'zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes')),
   'package-commands': light(npm('test:package', 'commands')),
   'package-bundlers': light(npm('test:package')),
   'nemesis-leveldb': nemesis(30),
@@ -104,7 +104,7 @@ const CI: Readonly<Record<string, Work>> = {
 
 const NIGHTLY: Readonly<Record<string, Work>> = {
   // Property tests explore new cases here.
-  unit: { ...vitest(), env: { FRESH_SEEDS: '1', BATCH_JOBS: '20' } },
+  unit: { ...vitest(), env: { FRESH_SEEDS: '1' } },
   browser: inWholeBrowser(browser('--grep', '@slow')),
   engines: npm('test:engines'),
   package: npm('test:package', '--all'),

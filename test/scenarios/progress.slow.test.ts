@@ -3,7 +3,7 @@ import type { ReplicaId } from '../../src/base/ids.ts'
 import { configOf } from '../../src/zab/history.ts'
 import type { Peer } from '../../src/zab/peer.ts'
 import { hasQuorum } from '../../src/zab/quorum.ts'
-import { fc } from '../fixtures/fast-check.ts'
+import { cases, fc } from '../fixtures/fast-check.ts'
 import { founded, play } from './script.ts'
 import type { Stage } from './stage.ts'
 
@@ -90,7 +90,7 @@ test.each([3, 5])('of %d voters, a majority that is left finds a leader within f
       for (const id of left) expect(stage.actor(id).applied, stage.states().join('\n')).toEqual(leader.applied)
       expect(leader.applied.at(-1)).toBe('last')
     }),
-    { numRuns: 400 },
+    { numRuns: cases({ ci: 100, nightly: 400 }) },
   )
 })
 
@@ -158,6 +158,6 @@ test.each([3, 5])('of %d voters one leads whatever happened and whatever links a
       })
       expect(leads, stage.states().join('\n')).toBe(true)
     }),
-    { numRuns: 300 },
+    { numRuns: cases({ ci: 75, nightly: 300 }) },
   )
 })

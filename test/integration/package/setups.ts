@@ -147,10 +147,8 @@ const fromCdn = (strict: boolean): Setup => ({
   },
 })
 
-const quick = (setup: Setup): Setup => ({ ...setup, quick: true })
-
 export const SETUPS: readonly Setup[] = [
-  ...vite('8').map(quick),
+  ...vite('8'),
   withJobs,
   ...vite('7'),
   ...vite('6', inAFunction),
@@ -244,7 +242,6 @@ export default function Page() {
   },
   {
     name: 'no bundler',
-    quick: true,
     packages: [],
     async serve({ folder }) {
       const imports = { tabkeeper: './node_modules/tabkeeper/lib/index.js' }

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { decodeValue } from '../../../src/keeper/channels/values.ts'
 import type { Functions } from '../../../src/recipes/calls.ts'
-import { fc } from '../../fixtures/fast-check.ts'
+import { cases, fc } from '../../fixtures/fast-check.ts'
 import { type Tab, World } from './world.ts'
 
 vi.mock('../../../src/keeper/channels/values.ts', async (original) => {
@@ -109,5 +109,5 @@ test('with any sizes, aborts, losses and departures, every call settles', { time
     await world.time.advance(40_000)
     expect(open).toBe(0)
   })
-  await fc.assert(property, { numRuns: 60 })
+  await fc.assert(property, { numRuns: cases({ ci: 20, nightly: 60 }) })
 })

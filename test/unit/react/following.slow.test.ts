@@ -4,7 +4,7 @@ import type { Batch } from '../../../src/index.ts'
 import { useBatch, useJob, useTask, useTasks, useWorker } from '../../../src/react/index.ts'
 import { StoredJob } from '../../../src/tasks/jobs/job.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
-import { fc } from '../../fixtures/fast-check.ts'
+import { cases, fc } from '../../fixtures/fast-check.ts'
 import { Stage } from './stage.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }))
@@ -113,7 +113,7 @@ async function play(steps: readonly (typeof STEPS)[number][]): Promise<void> {
 
 test('after any steps, a mounted hook shows what a fresh one would', async () => {
   await fc.assert(fc.asyncProperty(fc.array(fc.constantFrom(...STEPS), { minLength: 4, maxLength: 14 }), play), {
-    numRuns: 30,
+    numRuns: cases({ ci: 12, nightly: 30 }),
     examples: [
       [['start', 'add', 'repair', 'retry']],
       [['start', 'add', 'pause', 'retry']],

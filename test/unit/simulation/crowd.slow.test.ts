@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest'
+import { cases } from '../../fixtures/fast-check.ts'
 import { Crowd } from '../../simulation/crowd.ts'
 
 const PAGES = 20
 
 test('half of a class closes its pages within a second, voters too: the others are served', async () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= cases({ ci: 3, nightly: 10 }); seed++) {
     const crowd = new Crowd(undefined, seed)
     const { world } = crowd
     crowd.join()

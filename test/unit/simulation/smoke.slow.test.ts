@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
+import { cases } from '../../fixtures/fast-check.ts'
 import { live } from '../../simulation/run.ts'
 
-const seeds = Array.from({ length: 8 }, (_, i) => i + 1)
+const seeds = Array.from({ length: cases({ ci: 2, nightly: 8 }) }, (_, i) => i + 1)
 
 test.each(seeds)('seed %d breaks no rule, and runs the same way twice', async (seed) => {
   const once = await live(seed)

@@ -5,7 +5,7 @@ import { sleep } from '../../../src/recipes/deadline.ts'
 import { childrenOf } from '../../../src/recipes/nodes.ts'
 import { NonRetryable, NotOnThisDevice, RetryAfter } from '../../../src/tasks/task-error.ts'
 import type { TaskContext } from '../../../src/tasks/task-types.ts'
-import { fc } from '../../fixtures/fast-check.ts'
+import { cases, fc } from '../../fixtures/fast-check.ts'
 import { RELEASE_0_4, type Release } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers, PLACES, type Place } from './executor-tabs.ts'
 
@@ -150,7 +150,7 @@ const EVERY_QUIRK: Job = {
   broken: null,
 }
 const examples: [Job][] = [[EVERY_QUIRK], [{ ...EVERY_QUIRK, duration: 0, isTimed: false, retry: 1 }]]
-const numRuns = Number(process.env['BATCH_JOBS'] ?? 6)
+const numRuns = cases({ ci: 6, nightly: 20 })
 
 test.each(PLACES)(
   'a job has the same outcome with and without batches, in a %s',
