@@ -167,6 +167,7 @@ export interface KeeperEvents {
    * - `NotKept`: a signaling server that stores logs accepts no more of this ensemble's data,
    *   because its disk is full or a quota is reached. A device that opens the ensemble alone may
    *   lack the latest writes.
+   * - `DeviceFull`: another device has no space for the files of tasks, and gets no copies for now.
    * - `BadPeer`: another process has violated the protocol, and was disconnected or ignored.
    * - `Incompatible`: a page or gateway of an older release was refused. Reload or update it.
    * - `StorageFailed`, `WorkerFailed`, `UpdateNeeded`: this page's replica has stopped. After
@@ -211,6 +212,7 @@ export interface KeeperEvents {
       | 'LinkFailed'
       | 'NoPath'
       | 'NotKept'
+      | 'DeviceFull'
       | 'Over'
     /** A human-readable description. It refers to devices by name if they have one. */
     readonly message: string
@@ -439,7 +441,8 @@ export interface KeeperOpenOptions {
    * - `admin`: `invitation`, `revoke`, `inspect`, `stepDown`, `reconfig`, `recover`, `forget` and
    *   `changeSecret`.
    *
-   * @defaultValue All features, once the keeper is open and the page is idle.
+   * @defaultValue All features and every other script that this keeper may need, once it is open
+   * and the page is idle.
    */
   readonly preload?: readonly ('queues' | 'jobs' | 'webWorkers' | 'schedules' | 'channels' | 'leases' | 'admin')[]
 }
