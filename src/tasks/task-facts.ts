@@ -6,7 +6,7 @@ import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
 import { callOf } from './records/call-order.ts'
 import { hasFilesLabel } from './records/capabilities.ts'
-import { rangeOf } from './records/job-records.ts'
+import { entryOf } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
 
@@ -22,7 +22,7 @@ export interface TaskFacts {
   readonly priority: number
   /** The czxid of the batch from which the task was split, whose place in the queue it has. */
   readonly rank?: number | undefined
-  /** For a batch, how many of its items have a result. Undefined for any other task. */
+  /** For a batch, how many results it has once it is done. Undefined for any other task. */
   readonly batchResults?: number | undefined
   /** Orders the tasks of one transaction: a lower number means an earlier call of `add`. */
   readonly call: number
@@ -57,10 +57,7 @@ export interface TaskFacts {
   readonly due: number
   /** When the task fails if it has not ended. 0 means never. */
   readonly expiresAt: number
-  /**
-   * The task is not deleted before this time, even if it has ended. The record's `throttle` is this
-   * minimum retention.
-   */
+  /** The task is not deleted before this time, even if it has ended. */
   readonly keptUntil: number
   /** The time limit of an attempt, in milliseconds. 0 means no limit. */
   readonly timeout: number
@@ -107,12 +104,10 @@ const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashe
 /** The longest time that a task waits for a worker that has its files, in milliseconds. */
 const NEAR_WAIT_MAX = 3000
 
-/** True if the task holds several items of a job. */
-export const isBatch = (id: string, record: TaskRecord): boolean => (rangeOf(id, record)?.count ?? 1) > 1
-
 const NONE: readonly UnfitWorker[] = []
 
 export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskFacts {
+  const entry = entryOf(id, record)
   // The fields are copied one by one, because spreading several objects is much slower, and this
   // runs for every change of a task.
   return {
@@ -122,7 +117,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     requires: record.requires,
     priority: record.priority,
     rank: record.rank,
-    batchResults: isBatch(id, record) ? Number(record.progress) || 0 : undefined,
+    batchResults: entry.kind === 'batch' ? entry.owned : undefined,
     // The nonce contains the sequence number of the `add` call.
     call: callOf(record.nonce),
     group: record.group,
@@ -142,7 +137,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     unfit: record.unfit ?? NONE,
     due: dueAt(record, stat),
     expiresAt: record.expires === 0 ? 0 : stat.ctime + record.expires,
-    keptUntil: stat.ctime + record.throttle,
+    keptUntil: stat.ctime + record.retention,
     timeout: record.timeout,
     bytes: stat.dataLength,
     keepsFiles: record.hasInput === true && hasFilesLabel(record.requires),

@@ -244,13 +244,13 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * Those servers do not cache replies. After a lost reply, this page therefore repeats the write
    * that adds the task, for as long as its session lives. If the first write was applied and the
    * task has ended and been deleted meanwhile, the repeated write would run it again. So an ended
-   * task must be retained for longer than the session timeout. The record's field `throttle` sets
-   * that minimum retention, which is otherwise COLLECT_AFTER.
+   * task must be retained for longer than the session timeout. The minimum retention is
+   * otherwise COLLECT_AFTER.
    */
   #keptForRepeats(record: TaskRecord): TaskRecord {
     const { client, isOnZooKeeper = false } = this.#context
     if (!isOnZooKeeper || client.sessionTimeout <= COLLECT_AFTER) return record
-    return { ...record, throttle: Math.max(record.throttle, client.sessionTimeout + COLLECT_AFTER) }
+    return { ...record, retention: Math.max(record.retention, client.sessionTimeout + COLLECT_AFTER) }
   }
 
   /**

@@ -8,11 +8,12 @@ import { finishLater } from '../jobs/job-ending.ts'
 import { readNode } from '../nodes.ts'
 import type { DispatcherContext } from '../queue-context.ts'
 import type { QueuePaths, Speculation, TaskLease } from '../queue-paths.ts'
+import { entryOf } from '../records/job-records.ts'
 import { hasRate, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { readWorker } from '../records/worker-record.ts'
-import { factsOf, inTerm, isBatch, type TaskFacts, type TermStart } from '../task-facts.ts'
+import { factsOf, inTerm, type TaskFacts, type TermStart } from '../task-facts.ts'
 import * as transitions from '../transitions.ts'
 import { cancelledRecord, endedRecord, failedRecord } from '../transitions.ts'
 import type { Assign } from './assignment.ts'
@@ -374,7 +375,7 @@ export class Term {
 function endedBy({ id, kind, detail }: Ending, record: TaskRecord, luck: number): TaskRecord {
   if (kind === 'Timeout') {
     const message = `the attempt took longer than ${record.timeout} ms, and its worker did not end it`
-    if (record.fails === 0 && isBatch(id, record))
+    if (record.fails === 0 && entryOf(id, record).kind === 'batch')
       return transitions.failedBatchRecord(record, { name: 'Timeout', message })
     return failedRecord(record, null, { name: 'Timeout', message }, false, luck)
   }

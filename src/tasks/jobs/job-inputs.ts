@@ -2,7 +2,6 @@ import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { listInputs } from '../queue/copy-options.ts'
-import { digestIn } from '../records/job-records.ts'
 import { type EncodedItem, encodeItem } from '../values/item.ts'
 import { digestOf, mix } from './input-digest.ts'
 import type { JobTracker } from './job-tracker.ts'
@@ -111,10 +110,9 @@ export class JobInputs {
       if (this.size !== head.total) throw this.#differs(`it has ${head.total}, and this call ${this.size}`)
     }
     this.phase = 'comparing'
-    for (const { range, record } of [...tasks.values()].sort((a, b) => a.range.first - b.range.first)) {
+    for (const { range, digest } of [...tasks.values()].sort((a, b) => a.range.first - b.range.first)) {
       const { first, count } = range
       const isRead = await this.reach(first + count - 1, signal)
-      const digest = digestIn(record)
       if (digest !== null && !isRead) throw this.#differs(`it has more than the ${this.count} of this call`)
       if (digest !== null && digest !== this.digest(first, count)) {
         throw this.#differs(`${count === 1 ? '' : `one of the ${count} from `}inputs[${first}] differs`)

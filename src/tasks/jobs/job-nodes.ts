@@ -5,7 +5,7 @@ import { childrenOf } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { headOf, type ItemRange, type JobHead, prefixOf } from '../records/job-records.ts'
+import { asHead, entryOf, type ItemRange, type JobState } from '../records/job-records.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
 
 /** Identifies a job: its id, and the prefix of its tasks' ids. */
@@ -30,7 +30,7 @@ export interface StoredHead {
   readonly path: string
   readonly version: number
   readonly record: TaskRecord
-  readonly head: JobHead
+  readonly head: JobState
   /** The prefix of the ids of the job's tasks. */
   readonly prefix: string
 }
@@ -40,15 +40,17 @@ export async function readHead(client: ZnodeClient, paths: QueuePaths, job: stri
   const path = paths.record(job)
   const node = await readNode(client, path)
   const record = readRecord(node?.data ?? null)
-  const head = headOf(record)
-  return node && record && head && { path, version: node.stat.version, record, head, prefix: prefixOf(job, record) }
+  if (node === null || record === null) return null
+  const entry = entryOf(job, record)
+  if (entry.kind !== 'head') return null
+  return { path, version: node.stat.version, record, head: entry.state, prefix: entry.prefix }
 }
 
 /** Returns the operation that replaces the job's metadata, unless that has changed. */
-export const writeHead = ({ path, version, record }: StoredHead, head: JobHead): Op => ({
+export const writeHead = ({ path, version, record }: StoredHead, head: JobState): Op => ({
   op: 'setData',
   path,
-  data: encodeRecord({ ...record, progress: head }),
+  data: encodeRecord(asHead(record, head)),
   version,
 })
 
@@ -64,7 +66,7 @@ export async function rewriteHead(
   client: ZnodeClient,
   paths: QueuePaths,
   key: JobKey,
-  change: (head: JobHead) => JobHead,
+  change: (head: JobState) => JobState,
 ): Promise<void> {
   for (;;) {
     const stored = await liveHead(client, paths, key)

@@ -8,14 +8,13 @@ import type { DeviceProgress, JobProgress } from '../job-types.ts'
 import { hasWriter, untilNoWriter } from '../queue/adding-jobs.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { doneByOf, type ItemRange, type JobHead, ownItems, parseRange } from '../records/job-records.ts'
+import { doneByOf, entryOf, isJobPart, type JobPart, type JobState } from '../records/job-records.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { NO_VALUE } from '../values/value.ts'
 import { type JobKey, liveHead, taskIds } from './job-nodes.ts'
 
-export interface JobTask {
+export type JobTask = JobPart & {
   readonly id: string
-  readonly range: ItemRange
   readonly record: TaskRecord
 }
 
@@ -31,7 +30,7 @@ export class JobTracker {
   /** The job's tasks as they were last read, without their inputs and results. */
   readonly tasks = new Map<string, JobTask>()
   /** The job's metadata. `total` is null until all inputs are stored. */
-  head: JobHead = { name: '', total: null }
+  head: JobState = { name: '', total: null }
   headVersion = 0
   readonly #context: QueueContext
   readonly #paths: QueuePaths
@@ -185,16 +184,17 @@ export class JobTracker {
     let hasSplit = false
     const take = (at: number, node: NodeData | null): void => {
       const id = ids[at] as string
-      const [known, range, record] = [this.tasks.get(id), parseRange(id), readRecord(node?.data ?? null)]
-      // Replace the task's contribution to the counts. `ownItems` leaves out the items that a split
-      // batch has moved into new tasks.
-      if (known !== undefined) this.#count(known.record, -ownItems(known.range, known.record))
+      const known = this.tasks.get(id)
+      const record = readRecord(node?.data ?? null)
+      if (known !== undefined) this.#count(known.record, -known.owned)
       this.tasks.delete(id)
-      if (range === null || record === null) return
-      this.tasks.set(id, { id, range, record: { ...record, value: NO_VALUE, input: undefined } })
-      this.#count(record, ownItems(range, record))
-      hasSplit ||= ownItems(range, record) < range.count
-      if (isTerminal(record) && record.state !== known?.record.state) this.#onEnd({ id, range, record })
+      if (record === null) return
+      const part = entryOf(id, record)
+      if (!isJobPart(part)) return
+      this.tasks.set(id, { ...part, id, record: { ...record, value: NO_VALUE, input: undefined } })
+      this.#count(record, part.owned)
+      hasSplit ||= part.owned < part.range.count
+      if (isTerminal(record) && record.state !== known?.record.state) this.#onEnd({ ...part, id, record })
     }
     await readNodes(
       client,

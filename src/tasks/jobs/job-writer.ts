@@ -17,7 +17,7 @@ import { QueueFacts } from '../queue/task-report.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { NO_INPUT_LABEL, requireFilesLabel, requirePacksLabel } from '../records/capabilities.ts'
-import { DELETED, idOfRange, ownItems, recordOfItems, recordOfRange, withDigest } from '../records/job-records.ts'
+import { DELETED, idOfRange, recordOfItems, recordOfRange, withDigest } from '../records/job-records.ts'
 import { limitsOf, limitsStarts } from '../records/queue-config.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { QueueFullError, TaskCancelledError } from '../task-error.ts'
@@ -130,8 +130,8 @@ export class JobWriter {
     this.#plan = plan
     this.#signal = plan.signal === undefined ? this.#stop.signal : AbortSignal.any([plan.signal, this.#stop.signal])
     this.#batcher = new Batcher(parts.context.clock, (batch) => this.#start(batch))
-    this.#tracker = new JobTracker(parts.context, parts.paths, key, ({ range, record }) => {
-      this.#ended += ownItems(range, record)
+    this.#tracker = new JobTracker(parts.context, parts.paths, key, ({ owned }) => {
+      this.#ended += owned
     })
   }
 

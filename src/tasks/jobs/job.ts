@@ -18,7 +18,7 @@ import { StoredTask } from '../queue/task-handle.ts'
 import { markAwaited } from '../queue/wait-for-end.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { DELETED, doneByOf, headOf, type JobHead, ownItems, parseRange, prefixOf } from '../records/job-records.ts'
+import { DELETED, doneByOf, entryOf, type JobState, parseRange } from '../records/job-records.ts'
 import { readRecord } from '../records/task-record.ts'
 import { JobIncompleteError, TaskCancelledError } from '../task-error.ts'
 import { CHANGED_TOGETHER, deleteOrphans, finishEnding } from './job-ending.ts'
@@ -68,9 +68,9 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   /** Returns the job whose head is this node, or null if the node is missing or a plain task. */
   static of<Out>(context: QueueContext, paths: QueuePaths, id: string, node: NodeData | null): StoredJob<Out> | null {
     const record = readRecord(node?.data ?? null)
-    const head = headOf(record)
-    if (head?.ending === 'delete') return null
-    return record && head && new StoredJob(context, paths, { job: id, prefix: prefixOf(id, record) }, head.name)
+    const entry = record && entryOf(id, record)
+    if (entry?.kind !== 'head' || entry.state.ending === 'delete') return null
+    return new StoredJob(context, paths, { job: id, prefix: entry.prefix }, entry.state.name)
   }
 
   /** Returns the jobs that have at least one item, sorted by id. Lists all tasks of the queue. */
@@ -134,13 +134,13 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
    */
   readonly #follow: FollowTasks = async (onEnd, signal) => {
     using _ = markAwaited(this.#context.client, this.#paths.record(this.id))
-    const tracker = new JobTracker(this.#context, this.#paths, this.key, ({ id, record, range }) =>
+    const tracker = new JobTracker(this.#context, this.#paths, this.key, ({ id, record, range, owned, kind }) =>
       onEnd({
         id,
         record,
         first: range.first,
-        count: ownItems(range, record),
-        isBatch: range.count > 1,
+        count: owned,
+        isBatch: kind === 'batch',
         by: doneByOf(record),
       }),
     )
@@ -158,7 +158,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 
   /** The error for a job whose inputs were not all added. */
-  #stopped({ cancelled }: JobHead, cause?: unknown): Error {
+  #stopped({ cancelled }: JobState, cause?: unknown): Error {
     return cancelled === undefined ? new JobIncompleteError(this.id, cause) : new TaskCancelledError(this.id, cancelled)
   }
 
@@ -209,9 +209,9 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
 
   async failures(): Promise<ItemFailure[]> {
     const failures = [...(await this.#read()).tasks.values()].flatMap(
-      ({ id: task, range, record: { state, failure, log } }) =>
+      ({ id: task, range, owned, record: { state, failure, log } }) =>
         state === 'failed' && failure !== null
-          ? Array.from({ length: range.count }, (_, at) => ({ index: range.first + at, task, failure, log }))
+          ? Array.from({ length: owned }, (_, at) => ({ index: range.first + at, task, failure, log }))
           : [],
     )
     return failures.sort((a, b) => a.index - b.index)
@@ -223,8 +223,8 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     const failed = [...(await this.#read()).tasks.values()].filter(({ record }) => record.state === 'failed')
     let items = 0
     for (let from = 0; from < failed.length; from += CHANGED_TOGETHER) {
-      const retries = failed.slice(from, from + CHANGED_TOGETHER).map(async ({ id, range }) => {
-        if (await new StoredTask(this.#context, this.#paths, id).retry()) items += range.count
+      const retries = failed.slice(from, from + CHANGED_TOGETHER).map(async ({ id, owned }) => {
+        if (await new StoredTask(this.#context, this.#paths, id).retry()) items += owned
       })
       await Promise.all(retries)
     }

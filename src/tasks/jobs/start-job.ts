@@ -8,7 +8,7 @@ import { checkInteger, checkNumber, checkWord } from '../names.ts'
 import { extrasOf } from '../queue/extras.ts'
 import { newRecord } from '../queue/new-task.ts'
 import { requireFilesLabel, requireRevisionLabel } from '../records/capabilities.ts'
-import { HEAD_NAME, type JobHead } from '../records/job-records.ts'
+import { asHead } from '../records/job-records.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { type OutgoingValue, toOutgoing } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
@@ -81,9 +81,7 @@ function planOf({ context, valueLimit }: WriterParts, name: string, inputs: Inpu
   const series = nonce(context.random)
   const id = options.id === undefined ? series : checkWord('id', options.id)
   if (id.length > ID_LENGTH_MAX) throw refuse('id', `may have at most ${ID_LENGTH_MAX} characters`)
-  // `keepFor` is stored in the record's field `throttle`, the minimum time for which a task is
-  // kept.
-  const throttle = checkNumber('keepFor', keepFor, 0, 3650 * DAY)
+  const retention = checkNumber('keepFor', keepFor, 0, 3650 * DAY)
   const shared = toOutgoing('shared', options.shared, valueLimit)
   const given = Object.entries({ priority, retry, maxCrashes, timeout, requires, group }).filter(
     ([, value]) => value !== undefined,
@@ -94,9 +92,7 @@ function planOf({ context, valueLimit }: WriterParts, name: string, inputs: Inpu
   // fetch files. The suffix of its nonce is later replaced by the index of each task's first input.
   const item = newRecord(name, NO_VALUE, series, { ...Object.fromEntries(given), after: [id] })
   const needs = requireRevisionLabel(shared.files.length > 0 ? requireFilesLabel(item.requires) : item.requires)
-  const single = { ...item, nonce: `${series}-0`, throttle, requires: needs, readsPacks: true }
-  // The head is `done` from the start, so it never runs. Its `progress` field has the metadata.
-  const progress: JobHead = { name, total: null, hasDigests: true }
-  const head = { ...newRecord(HEAD_NAME, NO_VALUE, series, {}), state: 'done', throttle, progress } as const
+  const single = { ...item, nonce: `${series}-0`, retention, requires: needs, readsPacks: true }
+  const head = asHead({ ...newRecord(name, NO_VALUE, series, {}), retention }, { name, total: null, hasDigests: true })
   return { id, inputs: new JobInputs(id, inputs), single, head, shared, batches, readAhead, signal }
 }

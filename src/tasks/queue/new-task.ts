@@ -140,7 +140,7 @@ export const newRecord = (name: string, value: Value, nonce: string, options: Ad
   onDepFail: checkOnDepFail(options.onDepFail),
   affinity: options.affinity === undefined ? '' : checkTaskName('affinity', options.affinity),
   dedup: options.dedup === undefined ? '' : checkWord('dedup.key', (options.dedup as AddOptions['dedup'] | null)?.key),
-  throttle: options.dedup === undefined ? 0 : checkDedup(options).throttle,
+  retention: options.dedup === undefined ? 0 : checkDedup(options).throttle,
   progress: undefined,
   checkpoint: undefined,
   log: [],

@@ -19,7 +19,7 @@ import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths } from '../queue-paths.ts'
 import { errorOf } from '../records/failure.ts'
-import { rangeOf } from '../records/job-records.ts'
+import { entryOf, isJobPart } from '../records/job-records.ts'
 import { withAllAttempts } from '../records/replaced.ts'
 import { decodeRecord, encodeRecord, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { TaskCancelledError, TaskFailedError } from '../task-error.ts'
@@ -49,8 +49,9 @@ export const noTask = (id: string): KeeperError =>
 export function resultOf(id: string, record: TaskRecord): unknown {
   const failure = record.failure ?? { name: 'Error', message: '' }
   if (record.state === 'failed') {
+    const entry = entryOf(id, record)
     throw new TaskFailedError(id, failure, {
-      index: rangeOf(id, record)?.first,
+      index: isJobPart(entry) ? entry.range.first : undefined,
       log: record.log,
       cause: errorOf(failure),
     })

@@ -1,13 +1,15 @@
 /*
- * The stored format of a job (`queue.map`), which applies one handler to many inputs, its *items*.
+ * The codec of jobs. `entryOf` decodes a record into a Task, JobHead, Item or Batch, and no other
+ * file knows in which fields of a task's record a job is stored.
+ *
  * A job consists of ordinary tasks. It uses only those fields of a task's *record* (the data of its
  * znode) that release 0.3 preserves when it rewrites one:
  *
  * - The *head* is a task with the job's id. It is `done` from the start. Its result is the job's
- *   `shared` value, which the handlers of all items receive, and its `progress` field is a JobHead.
+ *   `shared` value, which the handlers of all items receive, and its `progress` field is a JobState.
  * - Every other task holds one item, or a *batch* of consecutive items, and its id encodes their
  *   range. It has the head in its `after` (its dependencies), so the head is not deleted while the
- *   task is unfinished. Its `throttle` field sets how long its result is retained.
+ *   task is unfinished.
  * - A batch that is done has the results of its first items, and their count as its `progress`. The
  *   transaction that completes it adds new tasks for its remaining items (the batch *splits*), so
  *   each item is in exactly one task.
@@ -20,14 +22,15 @@ import { nonceOfCall } from './call-order.ts'
 import { hasRevisionLabel, markNonce } from './capabilities.ts'
 import type { DoneBy, TaskRecord } from './task-record.ts'
 
-export const HEAD_NAME = 'tabkeeper:job'
+const HEAD_NAME = 'tabkeeper:job'
 
 /**
  * The error name that is stored in a task's `failure` while the task waits for a whole job to end.
  */
 export const JOB_OPEN = 'JobOpen'
 
-export interface JobHead {
+/** What a job's head records about the whole job. */
+export interface JobState {
   /** The name of the job's tasks. */
   readonly name: string
   /** The number of items. Null until all of them are stored. */
@@ -43,9 +46,77 @@ export interface JobHead {
 /** The reason with which a job is cancelled when it is deleted. */
 export const DELETED = 'the job was deleted'
 
-/** Returns the JobHead in a record, or null if the record is not a job's head. */
-export const headOf = (record: TaskRecord | null): JobHead | null =>
-  record?.name === HEAD_NAME && typeof record.progress === 'object' ? (record.progress as JobHead | null) : null
+/** A task that belongs to no job. */
+interface Task {
+  readonly kind: 'task'
+}
+
+interface JobHead {
+  readonly kind: 'head'
+  readonly state: JobState
+  /** The prefix of the ids of the job's tasks. */
+  readonly prefix: string
+}
+
+interface PartFields {
+  /** The items with which the task was added. */
+  readonly range: ItemRange
+  /** How many of them, from the first on, the task still owns. A split has moved the others. */
+  readonly owned: number
+  /** The digest of the inputs in `range`. Null if a split, or release 0.4, has added the task. */
+  readonly digest: string | null
+}
+
+/** A task whose input and result are those of one item. */
+interface Item extends PartFields {
+  readonly kind: 'item'
+}
+
+/** A task whose input and result are lists. */
+interface Batch extends PartFields {
+  readonly kind: 'batch'
+}
+
+export type JobPart = Item | Batch
+export type QueueEntry = Task | JobHead | JobPart
+
+const TASK: Task = { kind: 'task' }
+
+/** Decodes what the record with this id stands for. */
+export function entryOf(id: string, record: TaskRecord): QueueEntry {
+  const state = headOf(record)
+  if (state !== null) return { kind: 'head', state, prefix: prefixOf(id, record) }
+  // All tasks of jobs require this label. A plain task may have an id of the same format.
+  const range = hasRevisionLabel(record.requires) ? parseRange(id) : null
+  if (range === null || range.job !== record.after[0]) return TASK
+  const digest = /-(\w+)-/.exec(record.nonce)?.[1] ?? null
+  if (range.count === 1) return { kind: 'item', range, owned: 1, digest }
+  return { kind: 'batch', range, owned: record.state === 'done' ? Number(record.progress) : range.count, digest }
+}
+
+export const isJobPart = (entry: QueueEntry): entry is JobPart => entry.kind === 'item' || entry.kind === 'batch'
+
+/** Returns the job's state if the record is a head, and null otherwise. */
+export const headOf = (record: TaskRecord | null): JobState | null =>
+  record?.name === HEAD_NAME && typeof record.progress === 'object' ? (record.progress as JobState | null) : null
+
+/** Returns the record as a head with this state. */
+export const asHead = (record: TaskRecord, state: JobState): TaskRecord => ({
+  ...record,
+  name: HEAD_NAME,
+  state: 'done',
+  progress: state,
+})
+
+/**
+ * Returns the record of a batch that has completed its first `owned` items. With `hasFailedItem`,
+ * the dispatcher counts a failure against the batch's worker.
+ */
+export const withOwned = (batch: TaskRecord, owned: number, hasFailedItem: boolean): TaskRecord => ({
+  ...batch,
+  progress: owned,
+  fails: batch.fails + Number(hasFailedItem),
+})
 
 /**
  * Returns the prefix of the ids of a job's tasks. It includes the head's random nonce, so that a
@@ -76,23 +147,6 @@ export function parseRange(id: string): ItemRange | null {
   const [, prefix, job = '', first, count = 1] = /^((.+):[0-9a-f]{8}:)(\d{1,15})(?:-(\d{1,4}))?$/.exec(id) ?? []
   return prefix === undefined ? null : { job, prefix, first: Number(first), count: Number(count) }
 }
-
-/**
- * Returns the items of a task. Returns null if the task is not part of a job, even if its id has
- * the format of one that is.
- */
-export function rangeOf(id: string, record: TaskRecord): ItemRange | null {
-  // All tasks of jobs require this label, which keeps them from workers of release 0.3.
-  const range = hasRevisionLabel(record.requires) ? parseRange(id) : null
-  return range !== null && range.job === record.after[0] ? range : null
-}
-
-/**
- * Returns how many items a task accounts for. A batch that is done counts only the items that it
- * finished, because it has moved the others into new tasks.
- */
-export const ownItems = ({ count }: ItemRange, { state, progress }: TaskRecord): number =>
-  count > 1 && state === 'done' ? Number(progress) : count
 
 /** Returns who has completed a task. Release 0.4 stored only the worker's id. */
 export const doneByOf = ({ doneBy, by }: TaskRecord): DoneBy =>
@@ -131,8 +185,6 @@ export const withDigest = (record: TaskRecord, digest: string): TaskRecord => ({
   ...record,
   nonce: record.nonce.replace('-', `-${digest}-`),
 })
-
-export const digestIn = ({ nonce }: TaskRecord): string | null => /-(\w+)-/.exec(nonce)?.[1] ?? null
 
 /** Recovers the template for a single item from a batch's record, with all attempts reset. */
 export const singleOf = (batch: TaskRecord): TaskRecord => ({

@@ -130,9 +130,9 @@ export interface TaskRecord {
   /**
    * The minimum retention: the node is kept for at least this many milliseconds after its ctime.
    * Later tasks with the same deduplication key can then find it, and so can a page that repeats
-   * its `add` after a lost reply.
+   * its `add` after a lost reply. For a job it is `keepFor`.
    */
-  readonly throttle: number
+  readonly retention: number
   /**
    * The progress, checkpoint and log that the attempts have reported so far. The first two are
    * encoded by `toJsonPart`. The next attempt receives `checkpoint`.
@@ -240,7 +240,7 @@ export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
     onDepFail: record.onDepFail === 'fail' ? undefined : record.onDepFail,
     affinity: record.affinity || undefined,
     dedup: record.dedup || undefined,
-    throttle: record.throttle || undefined,
+    throttle: record.retention || undefined,
     progress: record.progress,
     checkpoint: record.checkpoint,
     log: log.length > 0 ? log : undefined,
@@ -313,7 +313,7 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
     onDepFail: fields.has('onDepFail') ? fields.oneOf('onDepFail', ['fail', 'run']) : 'fail',
     affinity: fields.has('affinity') ? fields.text('affinity') : '',
     dedup: fields.has('dedup') ? fields.text('dedup') : '',
-    throttle: fields.has('throttle') ? fields.amount('throttle') : 0,
+    retention: fields.has('throttle') ? fields.amount('throttle') : 0,
     progress: fields.any('progress'),
     checkpoint: fields.any('checkpoint'),
     log: fields.has('log') ? fields.texts('log') : [],

@@ -1,7 +1,7 @@
 import type { Op } from '../../client/api.ts'
 import { inputOf } from '../jobs/batch-values.ts'
 import { checkJobs, resultsOfAfter } from '../jobs/dependents.ts'
-import { type ItemRange, JOB_OPEN, rangeOf } from '../records/job-records.ts'
+import { type ItemRange, isJobPart, JOB_OPEN } from '../records/job-records.ts'
 import { cancelledByHand, endedRecord, postponedRecord, unstartedRecord } from '../transitions.ts'
 import { toOutgoing } from '../values/outgoing.ts'
 import { UnfetchedValue } from '../values/value.ts'
@@ -41,8 +41,9 @@ export class Attempt {
 
   constructor(run: ActiveRun) {
     this.#run = run
-    this.#range = rangeOf(run.task.id, run.record)
-    this.#batch = this.#range !== null && this.#range.count > 1 ? new BatchRun(run, this.#range) : null
+    const { entry } = run
+    this.#range = isJobPart(entry) ? entry.range : null
+    this.#batch = entry.kind === 'batch' ? new BatchRun(run, { ...entry.range, count: entry.owned }) : null
   }
 
   /**

@@ -11,7 +11,7 @@ import { sleep } from '../../recipes/deadline.ts'
 import { inputsOf, mayPackResults, partOfBatch, resultsToOutgoing } from '../jobs/batch-values.ts'
 import { needBuckets } from '../nodes.ts'
 import { isInstance } from '../records/failure.ts'
-import { type ItemRange, itemValue } from '../records/job-records.ts'
+import { type ItemRange, itemValue, withOwned } from '../records/job-records.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { passOn } from '../transitions.ts'
 import type { EncodedItem } from '../values/item.ts'
@@ -187,12 +187,12 @@ export class BatchRun implements ItemSink {
   /** With `isFailure`, the dispatcher counts a failure against this worker. */
   async #complete(ops: readonly Op[], times?: RunTimes, isFailure = false): Promise<Outcome> {
     const run = this.#run
-    const progress = this.#results.length
+    const owned = this.#results.length
     const storing = { ...run, task: { ...run.task, signal: run.ending.lost } }
     const done = await completion(storing, await resultsToOutgoing(this.#results, this.#canPack), ops, times)
     return {
       ...done,
-      record: (before) => done.record({ ...before, progress, fails: before.fails + Number(isFailure) }),
+      record: (before) => done.record(withOwned(before, owned, isFailure)),
     }
   }
 }

@@ -1,7 +1,7 @@
 // What a task and a batch have in common: the description of their run, and its successful end.
 import type { Zxid } from '../../base/zxid.ts'
 import type { Op } from '../../client/api.ts'
-import { rangeOf } from '../records/job-records.ts'
+import { isJobPart, type QueueEntry } from '../records/job-records.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { doneRecord } from '../transitions.ts'
 import type { OutgoingValue, ValueLimit } from '../values/outgoing.ts'
@@ -29,6 +29,7 @@ export interface ActiveRun extends FileRun {
   readonly task: RunContext
   readonly plan: AttemptPlan
   readonly record: TaskRecord
+  readonly entry: QueueEntry
   /** The czxid of the task's record. */
   readonly czxid: Zxid
   /** Identifies the run in the task's record, as `<worker id>/<lease name>`. */
@@ -72,7 +73,7 @@ export async function completion(
   // If the result's files may become unreachable, keep the input so that the task can run again.
   // Do not keep it if there are extra operations, because a rerun would commit them twice.
   const keepsInput = mayBecomeUnreachable && own.length === 0
-  const doneBy = rangeOf(run.task.id, record) === null ? undefined : identityOf(run)
+  const doneBy = isJobPart(run.entry) ? identityOf(run) : undefined
   return {
     record: (before) => doneRecord(doneBy ? { ...before, doneBy } : before, by, value, keepsInput),
     also: [...own, ...ops],

@@ -20,6 +20,7 @@ import type { Schemas } from '../queue/queue-options.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths, type TaskLease } from '../queue-paths.ts'
 import { failureOf } from '../records/failure.ts'
+import { entryOf } from '../records/job-records.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import type { RunEnd } from '../task-error.ts'
 import * as transitions from '../transitions.ts'
@@ -312,6 +313,7 @@ export class TaskRun {
       isSpeculative: this.isSpeculative,
       task,
       record,
+      entry: entryOf(task.id, record),
       czxid,
       also,
       by,

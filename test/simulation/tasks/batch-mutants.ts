@@ -9,7 +9,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     'batch-hides-failure',
     'a batch that ends with a failed item does not count against its worker',
     'tasks/batch-runs',
-    edit('worker/batch-run', 'Number(isFailure)', '0'),
+    edit('worker/batch-run', 'owned, isFailure)', 'owned, false)'),
   ),
   tested(
     'empty-batch-succeeds',
@@ -39,7 +39,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     'batch-sits-out-backoff',
     'a batch that the dispatcher has ended waits for the backoff of an item',
     'tasks/batch-runs',
-    edit('dispatcher/term', 'record.fails === 0 && isBatch(id, record)', 'false'),
+    edit('dispatcher/term', "record.fails === 0 && entryOf(id, record).kind === 'batch'", 'false'),
   ),
   tested(
     'relayed-start-unsent',
