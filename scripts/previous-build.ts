@@ -96,6 +96,9 @@ try {
       'tasks/dispatcher/watch-queues',
       existsSync(join(source, 'src/tasks/task-queue.ts')) ? 'tasks/task-queue' : 'tasks/queue/task-queue',
       'tasks/worker/unfit-error',
+      ...(existsSync(join(source, 'src/testing/loaded-extras.ts'))
+        ? ['testing/loaded-extras', 'tasks/dispatcher/leaders-dispatcher']
+        : []),
     ]
     writeFileSync(join(source, 'tasks.ts'), parts.map((part) => `export * from './src/${part}.ts'\n`).join(''))
     await buildModule(source, 'tasks.ts', join(into, 'tasks.js'))

@@ -3,8 +3,9 @@ import type { Owner, World } from '../../test/simulation/world.ts'
 /** IP, UDP, DTLS and SCTP add so many bytes to each packet of at most PAYLOAD_BYTES. */
 const HEADER_BYTES = 93
 const PAYLOAD_BYTES = 1160
+const withHeaders = (bytes: number): number => bytes + HEADER_BYTES * Math.ceil(bytes / PAYLOAD_BYTES)
 
-/** A machine in virtual time, with one core and one uplink. */
+/** A machine in virtual time, with one core, an uplink and a downlink. */
 export class Device implements Owner {
   readonly boot = 0
   /** A device that has fallen silent does nothing any more. */
@@ -17,15 +18,18 @@ export class Device implements Owner {
   sentOfFiles = 0
   readonly #bytesPerMs: number
   #uplinkFreeAt = 0
+  readonly #bytesPerMsDown: number
+  #downlinkFreeAt = 0
   #speed = 1
   /** The work that is left of each computation, in milliseconds at speed 1, as of `#countedAt`. */
   readonly #running = new Map<() => void, number>()
   #countedAt = 0
   #cancelNext = (): void => {}
 
-  constructor(world: World, mbit: number) {
+  constructor(world: World, mbit: number, mbitDown = Number.POSITIVE_INFINITY) {
     this.world = world
     this.#bytesPerMs = mbit * 125
+    this.#bytesPerMsDown = mbitDown * 125
   }
 
   readonly after = (ms: number, then: () => void): (() => void) => {
@@ -38,10 +42,23 @@ export class Device implements Owner {
 
   /** Queues a message on the uplink, and returns the milliseconds until it has left. */
   transmit(bytes: number): number {
-    const onWire = bytes + HEADER_BYTES * Math.ceil(bytes / PAYLOAD_BYTES)
+    const onWire = withHeaders(bytes)
     this.sent += onWire
     this.#uplinkFreeAt = Math.max(this.#uplinkFreeAt, this.world.now) + onWire / this.#bytesPerMs
     return this.#uplinkFreeAt - this.world.now
+  }
+
+  /** Calls `arrive` when a message that has reached the downlink has passed it. */
+  receive(bytes: number, arrive: () => void): void {
+    if (this.#bytesPerMsDown === Number.POSITIVE_INFINITY) return arrive()
+    this.#downlinkFreeAt = Math.max(this.#downlinkFreeAt, this.world.now) + withHeaders(bytes) / this.#bytesPerMsDown
+    this.world.at(this.#downlinkFreeAt, this, arrive)
+  }
+
+  /** Lets a frozen device continue with everything that it has missed. */
+  thaw(): void {
+    this.frozen = false
+    for (const run of this.backlog.splice(0)) this.world.after(0, this, run)
   }
 
   setSpeed(speed: number): void {
@@ -96,18 +113,18 @@ class ChannelEnd {
   send(frame: Uint8Array | string): void {
     const data = typeof frame === 'string' ? frame : frame.slice().buffer
     if (this.isForFiles) this.#device.sentOfFiles += frame.length
-    this.#deliver(this.#device.transmit(frame.length), () => this.other.onmessage?.({ data }))
+    this.#deliver(this.#device.transmit(frame.length), frame.length, () => this.other.onmessage?.({ data }))
   }
 
   close(): void {
     this.readyState = 'closed'
-    this.#deliver(0, () => this.other.onclose?.())
+    this.#deliver(0, 0, () => this.other.onclose?.())
   }
 
-  #deliver(leavesIn: number, arrive: () => void): void {
+  #deliver(leavesIn: number, bytes: number, arrive: () => void): void {
     const { world } = this.#device
     this.#arrivesAt = Math.max(this.#arrivesAt, world.now + leavesIn + this.#delay)
-    world.at(this.#arrivesAt, this.other.#device, arrive)
+    world.at(this.#arrivesAt, this.other.#device, () => this.other.#device.receive(bytes, arrive))
   }
 }
 

@@ -19,15 +19,16 @@ function pipeOver(channel: RTCDataChannel): FramePipe {
   return pipe
 }
 
-/** Adds guests with one slot each, which the pool's first tab serves, and returns their devices. */
+/** Adds so many guests, or these, with one slot each, which the pool's first tab serves. */
 export async function addGuests(
   pool: VirtualPool,
-  count: number,
-  handlerOn: (device: Device) => Handler<never, number>,
-): Promise<Device[]> {
+  guests: number | readonly Device[],
+  handlerOn: (device: Device) => Handler<never, unknown>,
+): Promise<void> {
   const { world, shape } = pool
   const member = pool.tabs[0] as VirtualTab
-  const devices = Array.from({ length: count }, () => new Device(world, shape.mbit ?? 1000))
+  const devices =
+    typeof guests === 'number' ? Array.from({ length: guests }, () => new Device(world, shape.mbit ?? 1000)) : guests
   const listen: GuestNetwork['listen'] = (_, accept) => {
     for (const device of devices) {
       const [near, far] = dataChannel(device, member.device, shape.roundTrip / 2)
@@ -42,6 +43,5 @@ export async function addGuests(
   }
   const context = { ...member.connect(), guestNetwork: async () => ({ ensemble: 'pool', listen }) }
   await pool.until(createLink(context, { queue: 'job', tasks: ['work'] }, 'pool'))
-  await pool.until(new TaskQueue(context, 'job').serveGuests({ check: ({ input, result }) => result === input[0] }))
-  return devices
+  await pool.until(new TaskQueue(context, 'job').serveGuests())
 }

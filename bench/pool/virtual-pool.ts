@@ -5,10 +5,10 @@
  * modelled.
  */
 import type { EnsembleId, LinkId, ReplicaId } from '../../src/base/ids.ts'
-import { Client } from '../../src/client/client.ts'
 import { memoryPipe } from '../../src/client/memory-pipe.ts'
-import { FileHost } from '../../src/files/host.ts'
+import type { FileHost } from '../../src/files/host.ts'
 import { FILES } from '../../src/files/records.ts'
+import type { FileStore } from '../../src/files/store.ts'
 import { Dialing, type MeshOrder } from '../../src/mesh/dialing.ts'
 import { statusOf } from '../../src/mesh/partners.ts'
 import type { Platform, StateChange } from '../../src/replica/api.ts'
@@ -18,14 +18,13 @@ import { Replica } from '../../src/replica/replica.ts'
 import { nextRecord } from '../../src/replica/server-log/server-log-sync.ts'
 import { Witness } from '../../src/replica/server-log/witness.ts'
 import { Server } from '../../src/sessions/server.ts'
-import { LeadersDispatcher } from '../../src/tasks/dispatcher/leaders-dispatcher.ts'
 import type { QueueContext } from '../../src/tasks/queue-context.ts'
 import { recordOfLease } from '../../src/tasks/queue-paths.ts'
-import { LOADED_EXTRAS } from '../../src/testing/loaded-extras.ts'
 import type { ByteChannel } from '../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../src/transport/open-peer-link.ts'
 import { rtcByteChannel } from '../../src/transport/rtc-byte-channel.ts'
 import { MemoryDisk, MemoryTxnLog } from '../../test/fixtures/memory-txn-log.ts'
+import { type Release, TODAY } from '../../test/simulation/tasks/releases.ts'
 import { World } from '../../test/simulation/world.ts'
 import { MemoryLocks } from '../../test/unit/storage/locks.ts'
 import { Device, dataChannel } from './device.ts'
@@ -34,7 +33,18 @@ import { hashOfZeros, storeOfZeros } from './zero-files.ts'
 const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
 const DISK_MS = 1
 
+/** What distinguishes one device from the others. */
+export interface DeviceKit {
+  /** The speed of its line in both directions. */
+  readonly mbit?: number
+  readonly store?: FileStore
+  /** The release of its queue, dispatcher and file host. The replica is always today's. */
+  readonly release?: Release
+}
+
 export interface PoolShape {
+  /** One for each of the first devices. */
+  readonly kits?: readonly DeviceKit[]
   readonly devices: number
   /** Milliseconds. */
   readonly roundTrip: number
@@ -93,6 +103,7 @@ export class VirtualPool {
 
 export class VirtualTab {
   readonly device: Device
+  readonly release: Release
   state: StateChange | null = null
   readonly #pool: VirtualPool
   readonly #id: ReplicaId
@@ -108,7 +119,9 @@ export class VirtualTab {
   constructor(pool: VirtualPool) {
     const { world, tabs, shape } = pool
     const id = tabs.push(this) as ReplicaId
-    const device = new Device(world, shape.mbit ?? 1000)
+    const { mbit, store = storeOfZeros(), release = TODAY } = shape.kits?.[id - 1] ?? {}
+    const device = new Device(world, mbit ?? shape.mbit ?? 1000, mbit)
+    this.release = release
     const random = world.random('tabs')
     const now = (): number => world.now
     const wall = (): number => 1_800_000_000_000 + Math.floor(world.now)
@@ -130,14 +143,14 @@ export class VirtualTab {
       clock,
       wallTime: wall,
       nextTurn: soon,
-      extras: LOADED_EXTRAS,
+      extras: release.LOADED_EXTRAS,
       random: (into) => into.set(random.bytes(into.length)),
     }
     this.#dialing = new Dialing(id, () => random.real())
     const log = new MemoryTxnLog(new MemoryDisk(ENSEMBLE, id, id === 1 ? bootstrapLog(ENSEMBLE, id) : []))
     const write = log.write.bind(log)
     log.write = (...batch) => new Promise((resolve) => device.after(DISK_MS, () => resolve(write(...batch))))
-    const dispatcher = new LeadersDispatcher(this.#host)
+    const dispatcher = new release.LeadersDispatcher(this.#host)
     const tick = (): void => this.#carryOut(this.#dialing.ticked(world.now))
     this.#replica = new Replica({
       log,
@@ -160,8 +173,8 @@ export class VirtualTab {
     })
     this.#replica.start()
     every(250, tick)
-    const [store, locks] = [storeOfZeros(), new MemoryLocks()]
-    this.#files = new FileHost({
+    const locks = new MemoryLocks()
+    this.#files = new release.FileHost({
       ...this.#host,
       store: async () => store,
       browser: `b${id}`,
@@ -188,7 +201,7 @@ export class VirtualTab {
       return near
     }
     const random = (): number => this.#pool.world.random('clients').real()
-    const client = Client.connect(connect, { clock: this.#host.clock, random, keptByHost: true })
+    const client = this.release.Client.connect(connect, { clock: this.#host.clock, random, keptByHost: true })
     return { ...this.#host, client, files: this.#files }
   }
 

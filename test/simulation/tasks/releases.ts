@@ -2,9 +2,11 @@ import { Client } from '../../../src/client/client.ts'
 import { FileHost } from '../../../src/files/host.ts'
 import { filesBehind, serveFiles } from '../../../src/files/port.ts'
 import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
+import { LeadersDispatcher } from '../../../src/tasks/dispatcher/leaders-dispatcher.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { UnfitError } from '../../../src/tasks/worker/unfit-error.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 
 /** The code that a simulated tab runs. */
 export interface Release {
@@ -16,6 +18,9 @@ export interface Release {
   readonly TaskQueue: typeof TaskQueue
   readonly UnfitError: typeof UnfitError
   readonly watchQueues: typeof watchQueues
+  /** The fixtures have these two from 0.5 on. */
+  readonly LeadersDispatcher: typeof LeadersDispatcher
+  readonly LOADED_EXTRAS: typeof LOADED_EXTRAS
 }
 
 export const TODAY: Release = {
@@ -27,6 +32,8 @@ export const TODAY: Release = {
   TaskQueue,
   UnfitError,
   watchQueues,
+  LeadersDispatcher,
+  LOADED_EXTRAS,
 }
 
 // The path is not a literal, because the generated file has no types.
