@@ -169,7 +169,7 @@ test.describe('pages of different browsers', () => {
   test.afterEach(() => server.close())
   const signaling = () => [`ws://127.0.0.1:${server.address.port}/`]
 
-  test('a newcomer that connects slowly, as hidden pages do, is not refused because another page has another secret @slow', async ({
+  test('a newcomer that connects slowly, as hidden pages do, is not refused because another page has another secret', async ({
     browsers,
   }) => {
     const [member, stranger, slow] = (await browsers(3)) as [Page, Page, Page]
@@ -188,7 +188,7 @@ test.describe('pages of different browsers', () => {
     for (const page of [member, stranger, slow]) await page.close()
   })
 
-  test('the others report no failure when a page is closed @slow', async ({ browsers }) => {
+  test('the others report no failure when a page is closed', async ({ browsers }) => {
     const pages = (await browsers(4)) as [Page, Page, Page, Page]
     for (const page of pages) await open(page, 'parting', { signaling: signaling(), secret: 'x' })
     await settled(pages, 3)

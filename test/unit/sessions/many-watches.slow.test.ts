@@ -8,8 +8,6 @@ import { create } from '../tree/ensemble.ts'
 import { Pair } from './pair.ts'
 
 const LENGTH = 1_000_000
-/** Hundreds of megabytes are sent: the test takes seconds. */
-const SLOW = { timeout: 30_000 }
 /** More watches of this length than one connection may have. */
 const MANY = 300
 const long = (at: number): string => `/${at}`.padEnd(LENGTH, 'x')
@@ -32,7 +30,7 @@ function connected(): Pair {
   return pair
 }
 
-test('a client that sets watches without end gets the error QuotaExceeded, and keeps the watches it has', SLOW, () => {
+test('a client that sets watches without end gets the error QuotaExceeded, and keeps the watches it has', () => {
   const pair = connected()
   pair.ask(0, 1, [1, { kind: 'exists', path: '/a', watch: true }])
   for (let at = 0; at < MANY; at++) pair.ask(0, 1, [at, { kind: 'exists', path: long(at), watch: true }])
@@ -68,7 +66,6 @@ test.each([
   ['resumeWatches', (at: number) => resume(long(at))],
 ] as const)(
   'a client that sets too many again after a reconnect (%s) loses its connection, and all its watches are removed',
-  SLOW,
   (_, packet) => {
     const pair = connected()
     for (let at = 0; at < MANY; at++) pair.ask(0, 1, [XIDS.setWatches, packet(at)])
