@@ -1,5 +1,5 @@
 import { databaseName } from '../../src/storage/names.ts'
-import { LATEST_RELEASE, pageOf } from '../fixtures/releases/releases.ts'
+import { pageOf, RECENT_RELEASES, type Release } from '../fixtures/releases/releases.ts'
 import { expect, type Page, type Profile, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, loadRelease, open, settled } from './in-page.ts'
 
@@ -27,14 +27,18 @@ const ownJournal = (page: Page) =>
     return (await file?.getFile())?.size ?? 0
   })
 
-/** Opens tabs whose journals are in use. */
-async function journaled(profile: Profile, ensemble: string, count = 3): Promise<readonly Page[]> {
-  const first = await profile.tabs(count)
+/** Opens tabs whose journals are in use. Without a `release`, they run the current build. */
+async function journaled(profile: Profile, ensemble: string, count = 3, release?: Release): Promise<readonly Page[]> {
+  const openTabs = async (): Promise<readonly Page[]> => {
+    const tabs = await profile.tabs(count)
+    return release === undefined ? tabs : Promise.all(tabs.map((page) => loadRelease(page, release)))
+  }
+  const first = await openTabs()
   await Promise.all(first.map((page) => open(page, ensemble)))
   await settled(first)
   for (const page of first) await expect.poll(() => ownJournal(page), { timeout: 15_000 }).toBe(1)
   await profile.restart()
-  const pages = await profile.tabs(count)
+  const pages = await openTabs()
   await Promise.all(pages.map((page) => ageFiles(page).then(() => open(page, ensemble))))
   await settled(pages)
   await pages[0]?.evaluate(() => window.keeper.create('/kept').then(() => undefined))
@@ -76,9 +80,20 @@ test('the whole browser ends while acknowledged writes are in journals only: one
   expect(await childrenOf(alone, '/kept')).toEqual(TWENTY)
 })
 
+test('the writes in the journal of the only tab of 0.5 open in the current build', async ({ profile }) => {
+  test.setTimeout(90_000)
+  const [old] = (await journaled(profile, 'journal', 1, '0.5')) as [Page]
+  await writeTwenty(old)
+  await profile.restart()
+  const [today] = (await profile.tabs(1)) as [Page]
+  expect(Math.max(...(await journals(today)))).toBeGreaterThan(EMPTY_BYTES)
+  await open(today, 'journal')
+  expect(await childrenOf(today, '/kept')).toEqual(TWENTY)
+})
+
 for (const [build, path] of [
   ['this build', '/test/browser/pages/blank.html'],
-  [LATEST_RELEASE, pageOf(LATEST_RELEASE)],
+  ...RECENT_RELEASES.map((release) => [release, pageOf(release)] as const),
 ] as const) {
   test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
     profile,

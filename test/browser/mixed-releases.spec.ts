@@ -1,5 +1,5 @@
 import type { Keeper } from '../../src/index.ts'
-import { COMPATIBLE_RELEASES, LATEST_RELEASE, pageOf } from '../fixtures/releases/releases.ts'
+import { COMPATIBLE_RELEASES, pageOf, RECENT_RELEASES } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, inspectAll, open, settled } from './in-page.ts'
 
@@ -35,7 +35,7 @@ const results = (page: Page, names: readonly string[]) =>
 
 for (const release of COMPATIBLE_RELEASES) {
   const path = pageOf(release)
-  const tag = release === LATEST_RELEASE ? [] : ['@slow']
+  const tag = RECENT_RELEASES.includes(release) ? [] : ['@slow']
 
   test(`tabs of ${release} and of this one do each other’s tasks, whichever leads`, async ({ openPage, tabs }) => {
     test.setTimeout(120_000)

@@ -1,6 +1,6 @@
-// What a released build has stored opens with today's, and servers of the latest release work
+// What a released build has stored opens with today's, and servers of recent releases work
 // together with today's pages.
-import { LATEST_RELEASE, RELEASES, type Release } from '../fixtures/releases/releases.ts'
+import { RECENT_RELEASES, RELEASES, type Release } from '../fixtures/releases/releases.ts'
 import { connected, overTcp } from '../integration/zookeeper/clients.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, loadRelease, open, settled } from './in-page.ts'
@@ -51,122 +51,225 @@ for (const release of RELEASES) {
   })
 }
 
-test('an unfinished job, task files, a guest link and a remembered group of 0.4 open in the current build', async ({
+for (const release of RECENT_RELEASES) {
+  test(`an unfinished job, task files, a guest link and a remembered group of ${release} open in the current build`, async ({
+    profile,
+    browsers,
+    servers,
+  }) => {
+    const group = { name: 'album', signaling: [await servers.signal()] }
+    const [old] = (await profile.tabs(1)) as [Page]
+    const link = await (await loadRelease(old, release)).evaluate(async (options) => {
+      const keeper = await window.tabkeeper.Keeper.openGroup({ ...options, onInvitation: () => false })
+      const queue = keeper.queue('q')
+      const photos = Array.from({ length: 20 }, (_, n) => new File([`photo ${n}`], `${n}.jpg`))
+      const files = await queue.map('label', photos, { id: 'files', shared: new Blob(['!']) })
+      const numbers = await queue.map('double', Array(300).keys(), { id: 'numbers' })
+      await Promise.all([files.added, numbers.added, queue.add('size', new Blob(['12345']), { id: 'single' })])
+      // This worker finishes five items, and is running the sixth when the browser ends.
+      let runs = 0
+      await new Promise<void>(
+        (sixth) =>
+          void queue.worker(
+            {
+              label: (photo: Blob, { shared }) =>
+                ++runs > 5 ? new Promise(() => sixth()) : new Blob([photo, shared as Blob]),
+            },
+            { slots: 1 },
+          ),
+      )
+      while ((await files.progress()).done < 5) await keeper.sync()
+      return keeper.invitation({ role: 'worker', queue: 'q', tasks: ['double'] })
+    }, group)
+    await profile.restart()
+
+    const [today] = (await profile.tabs(1)) as [Page]
+    const found = today.evaluate(async (options) => {
+      const queue = (await window.tabkeeper.Keeper.openGroup({ ...options, onInvitation: () => false })).queue('q')
+      let runs = 0
+      await queue.worker({
+        size: (file: Blob) => file.size,
+        label(photo: Blob, { shared }) {
+          runs += 1
+          return new Blob([photo, shared as Blob])
+        },
+      })
+      await queue.serveGuests()
+      const labels = (await (await queue.job('files'))?.result()) as Blob[]
+      return {
+        labels: await Promise.all(labels.map((label) => label.text())),
+        runs,
+        size: await queue.handle('size', 'single').result(),
+        doubled: await (await queue.job('numbers'))?.result(),
+      }
+    }, group)
+    const [guest] = (await browsers(1)) as [Page]
+    await guest.evaluate(
+      async (text) => void (await window.tabkeeper.workFor(text, { double: (n: number) => 2 * n })),
+      link,
+    )
+    expect(await found).toEqual({
+      labels: Array.from({ length: 20 }, (_, n) => `photo ${n}!`),
+      runs: 15,
+      size: 5,
+      doubled: Array.from({ length: 300 }, (_, n) => 2 * n),
+    })
+  })
+
+  test(`pages and signaling servers of ${release} and of today take turns with one server log`, async ({
+    browsers,
+    servers,
+  }) => {
+    test.setTimeout(120_000)
+    const turns: readonly (readonly [server: Release | 'today', page: Release | 'today'])[] = [
+      [release, release],
+      [release, 'today'],
+      ['today', release],
+      ['today', 'today'],
+    ]
+    let port = '0'
+    for (const [turn, [serverBuild, pageBuild]] of turns.entries()) {
+      const args = ['signal', '--listen', `127.0.0.1:${port}`, '--keep', servers.folder]
+      const server = servers.command(serverBuild, turn === 0 ? [...args, '--first-start'] : args)
+      port = await server.waitFor(/introducing pages at \S*127\.0\.0\.1:(\d+)/)
+      // Each turn has a new browser, which can get the data only from the server.
+      const [page] = (await browsers(1)) as [Page]
+      if (pageBuild !== 'today') await loadRelease(page, pageBuild)
+      await open(page, 'app', { signaling: [`ws://127.0.0.1:${port}/`], secret })
+      // An invitation moves the vote to the server.
+      await page.evaluate(() => window.keeper.invitation())
+      const { replica } = await inspect(page)
+      await expect.poll(async () => (await inspect(page)).voters, { timeout: 20_000 }).not.toContain(replica)
+      await page.evaluate(
+        (n) => window.keeper.create(`/turns/${n}`, null, { parents: true }).then(() => undefined),
+        turn,
+      )
+      expect(await childrenOf(page, '/turns')).toHaveLength(turn + 1)
+      await page.close()
+      server.kill('SIGTERM')
+      await server.exit
+    }
+  })
+
+  for (const [gatewayBuild, pageBuild] of [
+    [release, 'today'],
+    ['today', release],
+  ] as const) {
+    test(`a gateway of ${gatewayBuild} leads a page of ${pageBuild}, and dispatches its tasks`, async ({
+      tabs,
+      servers,
+    }) => {
+      const signal = await servers.signal()
+      const [page] = (await tabs(1)) as [Page]
+      if (pageBuild !== 'today') await loadRelease(page, pageBuild)
+      await open(page, 'app', { signaling: [signal], secret })
+      const args = ['gateway', ...LISTEN, '--data', servers.folder, '--ensemble', 'app', '--signal', signal]
+      await servers.command(gatewayBuild, args, { TABKEEPER_SECRET: secret }).waitFor(GATEWAY_PORT)
+      await expect.poll(async () => (await inspect(page)).role, { timeout: 30_000 }).toBe('observing')
+      const result = await page.evaluate(async () => {
+        const queue = window.keeper.queue('q')
+        await queue.worker({ double: (n: unknown) => 2 * Number(n) })
+        return (await queue.add('double', 21)).result({ timeout: 20_000 })
+      })
+      expect(result).toBe(42)
+    })
+  }
+}
+
+test('packed inputs and results of 0.5 open in the current build', async ({ profile }) => {
+  const [old] = (await profile.tabs(1)) as [Page]
+  await open(await loadRelease(old, '0.5'), 'app')
+  const storedFiles = await old.evaluate(async () => {
+    const queue = window.keeper.queue('q')
+    const photos = Array.from({ length: 200 }, (_, n) => new File([`photo ${n}`], `${n}.jpg`))
+    const worker = await queue.worker({ label: (photo: File) => new Blob([photo.name, ': ', photo]) })
+    await (await queue.map('label', photos, { id: 'finished' })).result()
+    await worker.close()
+    await (await queue.map('label', photos, { id: 'waiting' })).added
+    return (await window.keeper.getChildren('/tk/files')).children.length
+  })
+  // Without packs, either job alone would have 200 files.
+  expect(storedFiles).toBeGreaterThan(0)
+  expect(storedFiles).toBeLessThan(200)
+  await profile.restart()
+
+  const [today] = (await profile.tabs(1)) as [Page]
+  await open(today, 'app')
+  const found = await today.evaluate(async () => {
+    const queue = window.keeper.queue('q')
+    let runs = 0
+    await queue.worker({
+      label(photo: File) {
+        runs += 1
+        return new Blob([photo.name, ': ', photo])
+      },
+    })
+    const textsOf = async (id: string): Promise<string[]> => {
+      const labels = (await (await queue.job(id))?.result()) as Blob[]
+      return Promise.all(labels.map((label) => label.text()))
+    }
+    return { finished: await textsOf('finished'), waiting: await textsOf('waiting'), runs }
+  })
+  const labels = Array.from({ length: 200 }, (_, n) => `${n}.jpg: photo ${n}`)
+  expect(found).toEqual({ finished: labels, waiting: labels, runs: 200 })
+})
+
+test('a job of 0.5 recognizes its inputs by their digests, before and after it runs', async ({ profile }) => {
+  /** Adds a job with inputs of every kind. Returns `added`, or the code of the error. */
+  const add = (page: Page, lastInput: string): Promise<string> =>
+    page.evaluate(async (last) => {
+      const kinds = [null, { a: [1, '1'] }, new Map([[1, 2]]), new Float32Array([1.5]), new File(['x'], 'x.jpg')]
+      try {
+        const job = await window.keeper.queue('q').map('one', [...kinds, ...Array(50).keys(), last], { id: 'known' })
+        await job.added
+        return 'added'
+      } catch (error) {
+        return (error as { code: string }).code
+      }
+    }, lastInput)
+  const [old] = (await profile.tabs(1)) as [Page]
+  await open(await loadRelease(old, '0.5'), 'app')
+  expect(await add(old, 'same')).toBe('added')
+  await profile.restart()
+
+  const [today] = (await profile.tabs(1)) as [Page]
+  await open(today, 'app')
+  expect([await add(today, 'other'), await add(today, 'same')]).toEqual(['NodeExists', 'added'])
+  const results = await today.evaluate(async () => {
+    const queue = window.keeper.queue('q')
+    await queue.worker({ one: () => 1 })
+    return (await queue.job('known'))?.result()
+  })
+  expect(results).toEqual(Array(56).fill(1))
+  expect([await add(today, 'other'), await add(today, 'same')]).toEqual(['NodeExists', 'added'])
+})
+
+test('a named link of 0.5 keeps its terms, admits a guest of 0.5, and can be revoked', async ({
   profile,
   browsers,
   servers,
 }) => {
-  const group = { name: 'album', signaling: [await servers.signal()] }
+  const options = { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) }
   const [old] = (await profile.tabs(1)) as [Page]
-  const link = await (await loadRelease(old, '0.4')).evaluate(async (options) => {
-    const keeper = await window.tabkeeper.Keeper.openGroup({ ...options, onInvitation: () => false })
-    const queue = keeper.queue('q')
-    const photos = Array.from({ length: 20 }, (_, n) => new File([`photo ${n}`], `${n}.jpg`))
-    const files = await queue.map('label', photos, { id: 'files', shared: new Blob(['!']) })
-    const numbers = await queue.map('double', Array(300).keys(), { id: 'numbers' })
-    await Promise.all([files.added, numbers.added, queue.add('size', new Blob(['12345']), { id: 'single' })])
-    // This worker finishes five items, and is running the sixth when the browser ends.
-    let runs = 0
-    await new Promise<void>(
-      (sixth) =>
-        void queue.worker(
-          {
-            label: (photo: Blob, { shared }) =>
-              ++runs > 5 ? new Promise(() => sixth()) : new Blob([photo, shared as Blob]),
-          },
-          { slots: 1 },
-        ),
-    )
-    while ((await files.progress()).done < 5) await keeper.sync()
-    return keeper.invitation({ role: 'worker', queue: 'q', tasks: ['double'] })
-  }, group)
+  await open(await loadRelease(old, '0.5'), 'app', options)
+  const link = await old.evaluate(() =>
+    window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['double'], name: 'library', expires: 3_600_000 }),
+  )
+  const listed = await old.evaluate(() => window.keeper.guestLinks())
+  expect(listed).toMatchObject([{ name: 'library', expiresAt: expect.anything() }])
   await profile.restart()
 
   const [today] = (await profile.tabs(1)) as [Page]
-  const found = today.evaluate(async (options) => {
-    const queue = (await window.tabkeeper.Keeper.openGroup({ ...options, onInvitation: () => false })).queue('q')
-    let runs = 0
-    await queue.worker({
-      size: (file: Blob) => file.size,
-      label(photo: Blob, { shared }) {
-        runs += 1
-        return new Blob([photo, shared as Blob])
-      },
-    })
-    await queue.serveGuests()
-    const labels = (await (await queue.job('files'))?.result()) as Blob[]
-    return {
-      labels: await Promise.all(labels.map((label) => label.text())),
-      runs,
-      size: await queue.handle('size', 'single').result(),
-      doubled: await (await queue.job('numbers'))?.result(),
-    }
-  }, group)
+  await open(today, 'app', options)
+  expect(await today.evaluate(() => window.keeper.guestLinks())).toMatchObject([...listed])
+  await today.evaluate(async () => void (await window.keeper.queue('q').serveGuests()))
   const [guest] = (await browsers(1)) as [Page]
-  await guest.evaluate(
-    async (text) => void (await window.tabkeeper.workFor(text, { double: (n: number) => 2 * n })),
+  await loadRelease(guest, '0.5')
+  const work = await guest.evaluateHandle(
+    (text) => window.tabkeeper.workFor(text, { double: (n: number) => 2 * n }),
     link,
   )
-  expect(await found).toEqual({
-    labels: Array.from({ length: 20 }, (_, n) => `photo ${n}!`),
-    runs: 15,
-    size: 5,
-    doubled: Array.from({ length: 300 }, (_, n) => 2 * n),
-  })
+  expect(await today.evaluate(async () => (await window.keeper.queue('q').add('double', 21)).result())).toBe(42)
+  await today.evaluate((id) => window.keeper.revoke(id), listed[0]?.id ?? '')
+  expect(await work.evaluate(({ ended }) => ended)).toBe('revoked')
 })
-
-test(`pages and signaling servers of ${LATEST_RELEASE} and of today take turns with one server log`, async ({
-  browsers,
-  servers,
-}) => {
-  test.setTimeout(120_000)
-  const turns: readonly (readonly [server: Release | 'today', page: Release | 'today'])[] = [
-    [LATEST_RELEASE, LATEST_RELEASE],
-    [LATEST_RELEASE, 'today'],
-    ['today', LATEST_RELEASE],
-    ['today', 'today'],
-  ]
-  let port = '0'
-  for (const [turn, [serverBuild, pageBuild]] of turns.entries()) {
-    const args = ['signal', '--listen', `127.0.0.1:${port}`, '--keep', servers.folder]
-    const server = servers.command(serverBuild, turn === 0 ? [...args, '--first-start'] : args)
-    port = await server.waitFor(/introducing pages at \S*127\.0\.0\.1:(\d+)/)
-    // Each turn has a new browser, which can get the data only from the server.
-    const [page] = (await browsers(1)) as [Page]
-    if (pageBuild !== 'today') await loadRelease(page, pageBuild)
-    await open(page, 'app', { signaling: [`ws://127.0.0.1:${port}/`], secret })
-    // An invitation moves the vote to the server.
-    await page.evaluate(() => window.keeper.invitation())
-    const { replica } = await inspect(page)
-    await expect.poll(async () => (await inspect(page)).voters, { timeout: 20_000 }).not.toContain(replica)
-    await page.evaluate((n) => window.keeper.create(`/turns/${n}`, null, { parents: true }).then(() => undefined), turn)
-    expect(await childrenOf(page, '/turns')).toHaveLength(turn + 1)
-    await page.close()
-    server.kill('SIGTERM')
-    await server.exit
-  }
-})
-
-for (const [gatewayBuild, pageBuild] of [
-  [LATEST_RELEASE, 'today'],
-  ['today', LATEST_RELEASE],
-] as const) {
-  test(`a gateway of ${gatewayBuild} leads a page of ${pageBuild}, and dispatches its tasks`, async ({
-    tabs,
-    servers,
-  }) => {
-    const signal = await servers.signal()
-    const [page] = (await tabs(1)) as [Page]
-    if (pageBuild !== 'today') await loadRelease(page, pageBuild)
-    await open(page, 'app', { signaling: [signal], secret })
-    const args = ['gateway', ...LISTEN, '--data', servers.folder, '--ensemble', 'app', '--signal', signal]
-    await servers.command(gatewayBuild, args, { TABKEEPER_SECRET: secret }).waitFor(GATEWAY_PORT)
-    await expect.poll(async () => (await inspect(page)).role, { timeout: 30_000 }).toBe('observing')
-    const result = await page.evaluate(async () => {
-      const queue = window.keeper.queue('q')
-      await queue.worker({ double: (n: unknown) => 2 * Number(n) })
-      return (await queue.add('double', 21)).result({ timeout: 20_000 })
-    })
-    expect(result).toBe(42)
-  })
-}

@@ -1,86 +1,91 @@
-// The stores and processes of the released build 0.4, with today's.
+// The stores and processes of recent releases, with today's.
 
 import { randomBytes } from 'node:crypto'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { APPEND } from '../../../src/base/server-log-protocol.ts'
 import { CLI } from '../../fixtures/prebuilt.ts'
 import { exampleOf } from '../../fixtures/releases/examples.ts'
-import { cliOf } from '../../fixtures/releases/releases.ts'
+import { cliOf, RECENT_RELEASES } from '../../fixtures/releases/releases.ts'
 import { Client, hex, SNAPSHOT } from './client.ts'
 import { healthAt, LevelHost, PostgresHost } from './hosts.ts'
 import { startNginx } from './nginx.ts'
 import { tabkeeper } from './process.ts'
 import { WorkerdHost } from './workerd.ts'
 
-const RELEASED_CLI = [cliOf('0.4')]
 const ask = async (url: string, route: string, message: object) => (await Client.to(url, route)).ask(message)
-/** Only today's server answers the message `ice`. */
-const isToday = async (url: string): Promise<boolean> => 'ice' in (await ask(url, hex(), { type: 'ping', links: true }))
+/** Servers announce ICE servers since 0.5, which distinguishes them from those of 0.4. */
+const announcesIce = async (url: string): Promise<boolean> =>
+  'ice' in (await ask(url, hex(), { type: 'ping', links: true }))
 
-test.each([
-  ['a folder', () => new LevelHost(RELEASED_CLI)],
-  ['a database', () => new PostgresHost(1, RELEASED_CLI)],
-  ['a Durable Object', () => new WorkerdHost(undefined, 'test/fixtures/releases/0.4/cloudflare.js')],
-])('%s that 0.4 has written opens whole', async (_, make) => {
-  const host = make()
-  onTestFinished(() => host.end())
-  await host.start('--first-start')
-  const { url } = host
-  const [topic, retired] = [hex(), hex()]
-  const blocks = Array.from({ length: 20 }, (_, i) => randomBytes(100 + 3000 * i))
-  await ask(url, topic, { type: 'founded', topic, ensemble: topic })
-  const writer = await Client.log(url, topic)
-  for (const [i, block] of blocks.entries()) await writer.append(i === 0 ? SNAPSHOT : APPEND, block)
-  await ask(url, topic, { type: 'retire', topic: retired, next: `${topic}/${topic}` })
-  const { kept } = await Client.log(url, topic)
-  expect(await isToday(url)).toBe(false)
-  await host.kill()
+describe.each(RECENT_RELEASES)('release %s', (release) => {
+  const releasedCli = [cliOf(release)]
+  const hasIce = release !== '0.4'
 
-  if (host instanceof WorkerdHost) host.library = 'src/cloudflare/index.ts'
-  else host.cli = CLI
-  await host.start()
-  const reader = await Client.log(url, topic)
-  expect([await isToday(url), reader.kept]).toEqual([true, kept])
-  expect(Buffer.concat(await reader.read()).equals(Buffer.concat(blocks))).toBe(true)
-  reader.end = writer.end
-  expect(await reader.append()).toMatchObject({ type: 'stored', next: 21 })
-  expect(await ask(url, topic, { type: 'found', topic, claim: hex() })).toMatchObject({ reason: 'founded' })
-  expect((await Client.log(url, topic, retired)).kept).toMatchObject({ reason: 'retired' })
+  test.each([
+    ['a folder', () => new LevelHost(releasedCli)],
+    ['a database', () => new PostgresHost(1, releasedCli)],
+    ['a Durable Object', () => new WorkerdHost(undefined, `test/fixtures/releases/${release}/cloudflare.js`)],
+  ])('%s that it has written opens whole', async (_, make) => {
+    const host = make()
+    onTestFinished(() => host.end())
+    await host.start('--first-start')
+    const { url } = host
+    const [topic, retired] = [hex(), hex()]
+    const blocks = Array.from({ length: 20 }, (_, i) => randomBytes(100 + 3000 * i))
+    await ask(url, topic, { type: 'founded', topic, ensemble: topic })
+    const writer = await Client.log(url, topic)
+    for (const [i, block] of blocks.entries()) await writer.append(i === 0 ? SNAPSHOT : APPEND, block)
+    await ask(url, topic, { type: 'retire', topic: retired, next: `${topic}/${topic}` })
+    const { kept } = await Client.log(url, topic)
+    expect(await announcesIce(url)).toBe(hasIce)
+    await host.kill()
+
+    if (host instanceof WorkerdHost) host.library = 'src/cloudflare/index.ts'
+    else host.cli = CLI
+    await host.start()
+    const reader = await Client.log(url, topic)
+    expect([await announcesIce(url), reader.kept]).toEqual([true, kept])
+    expect(Buffer.concat(await reader.read()).equals(Buffer.concat(blocks))).toBe(true)
+    reader.end = writer.end
+    expect(await reader.append()).toMatchObject({ type: 'stored', next: 21 })
+    expect(await ask(url, topic, { type: 'found', topic, claim: hex() })).toMatchObject({ reason: 'founded' })
+    expect((await Client.log(url, topic, retired)).kept).toMatchObject({ reason: 'retired' })
+  })
+
+  test('one of its processes and a new one share a database', async () => {
+    const host = new PostgresHost(2, releasedCli)
+    onTestFinished(() => host.end())
+    await host.start('--first-start')
+    await host.programs[1]?.stop('SIGTERM')
+    host.cli = CLI
+    await host.startOne(1)
+    const atBoth = <T>(act: (url: string) => Promise<T>): Promise<T[]> => Promise.all(host.urls.map(act))
+    expect(await atBoth(announcesIce)).toEqual([hasIce, true])
+    const topic = hex()
+    const pages = await atBoth((url) => Client.to(url, topic))
+    for (const page of pages) page.say({ type: 'subscribe', topics: [topic] })
+    const verdicts = await Promise.all(pages.map((page) => page.ask({ type: 'found', topic, claim: hex() })))
+    expect(verdicts.map(({ type }) => type).sort()).toEqual(['deny', 'grant'])
+    for (const [i, page] of pages.entries()) {
+      const message = { type: 'publish', topic, signal: 'x'.repeat(20_000) }
+      page.say(message)
+      expect(await pages[1 - i]?.next()).toEqual(message)
+    }
+    let { end } = pages[0] as Client
+    for (let round = 0; round < 10; round++) {
+      const writers = await atBoth(async (url) => Object.assign(await Client.log(url, topic), { end }))
+      const answers = await Promise.all(writers.map((one) => one.append(round === 0 ? SNAPSHOT : APPEND)))
+      const winners = writers.filter((_, i) => answers[i]?.type === 'stored')
+      expect(winners).toHaveLength(1)
+      end = (winners[0] as Client).end
+    }
+    const [old, today] = await atBoth(async (url) => (await Client.log(url, topic)).read())
+    expect([old?.length, today]).toEqual([10, old])
+    expect(await atBoth(healthAt)).toMatchObject([{ status: 'ok' }, { status: 'ok' }])
+  })
 })
 
-test('a process of 0.4 and a new one share a database', async () => {
-  const host = new PostgresHost(2, RELEASED_CLI)
-  onTestFinished(() => host.end())
-  await host.start('--first-start')
-  await host.programs[1]?.stop('SIGTERM')
-  host.cli = CLI
-  await host.startOne(1)
-  const atBoth = <T>(act: (url: string) => Promise<T>): Promise<T[]> => Promise.all(host.urls.map(act))
-  expect(await atBoth(isToday)).toEqual([false, true])
-  const topic = hex()
-  const pages = await atBoth((url) => Client.to(url, topic))
-  for (const page of pages) page.say({ type: 'subscribe', topics: [topic] })
-  const verdicts = await Promise.all(pages.map((page) => page.ask({ type: 'found', topic, claim: hex() })))
-  expect(verdicts.map(({ type }) => type).sort()).toEqual(['deny', 'grant'])
-  for (const [i, page] of pages.entries()) {
-    const message = { type: 'publish', topic, signal: 'x'.repeat(20_000) }
-    page.say(message)
-    expect(await pages[1 - i]?.next()).toEqual(message)
-  }
-  let { end } = pages[0] as Client
-  for (let round = 0; round < 10; round++) {
-    const writers = await atBoth(async (url) => Object.assign(await Client.log(url, topic), { end }))
-    const answers = await Promise.all(writers.map((one) => one.append(round === 0 ? SNAPSHOT : APPEND)))
-    const winners = writers.filter((_, i) => answers[i]?.type === 'stored')
-    expect(winners).toHaveLength(1)
-    end = (winners[0] as Client).end
-  }
-  const [old, today] = await atBoth(async (url) => (await Client.log(url, topic)).read())
-  expect([old?.length, today]).toEqual([10, old])
-  expect(await atBoth(healthAt)).toMatchObject([{ status: 'ok' }, { status: 'ok' }])
-})
-
-test('the commands, the unit, the image and the nginx configuration of its guide still serve pages', async () => {
+test('the commands, the unit, the image and the nginx configuration of the guide of 0.4 still serve pages', async () => {
   const host = new LevelHost()
   onTestFinished(() => host.end())
   /** Returns the words after `start` in a block of the guide, with a temporary folder and any port. */
