@@ -12,6 +12,7 @@ import { benchMap } from './map.ts'
 import { benchMembers } from './members.ts'
 import { benchOpen } from './open.ts'
 import { benchPhotos } from './photos.ts'
+import { benchDevices } from './pool/devices.ts'
 import { benchPool } from './pool/pool.ts'
 import { benchPoolFiles } from './pool/pool-files.ts'
 import { benchProfile } from './profile.ts'
@@ -69,6 +70,7 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   tasks: benchTasks,
   pool: benchPool,
   'pool-files': benchPoolFiles,
+  devices: benchDevices,
   photos: benchPhotos,
   map: benchMap,
   open: benchOpen,

@@ -2,8 +2,8 @@
 
 The last byte of a packet's destination names the interface by which it leaves. Each interface has an
 uplink of MBIT Mbit/s that queues 100 ms and drops the rest, and loses the share LOSS of its packets.
-This replaces netem, which many kernels of virtual machines lack. The program ends when its standard
-input does.
+This replaces netem, which many kernels of virtual machines lack. A line "NUMBER MBIT" on standard
+input gives that interface an uplink and a downlink of this rate. The program ends with its input.
 """
 
 import fcntl
@@ -20,7 +20,7 @@ TUN_WITHOUT_HEADER = 0x1001
 QUEUE_SECONDS = 0.1
 
 count, delay = int(sys.argv[1]), float(sys.argv[2]) / 1000
-bytes_per_second, loss = float(sys.argv[3]) * 125_000, float(sys.argv[4])
+mbit, loss = float(sys.argv[3]), float(sys.argv[4])
 interfaces = {}
 for number in range(1, count + 1):
     interfaces[number] = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
@@ -32,26 +32,54 @@ except OSError:
     pass
 print("ready", flush=True)
 
+
+class Link:
+    """One direction of an interface."""
+
+    def __init__(self, mbit):
+        self.bytes_per_second = mbit * 125_000
+        self.free_at = 0.0
+
+    def send(self, packet, now):
+        """Returns the time at which the packet has passed, or None if the queue is full."""
+        if self.free_at - now > QUEUE_SECONDS:
+            return None
+        self.free_at = max(self.free_at, now) + len(packet) / self.bytes_per_second
+        return self.free_at
+
+
+# Each entry has the time of arrival, the packet, and whether it has passed its downlink.
 in_transit = []
-free_at = dict.fromkeys(interfaces.values(), 0.0)
+uplinks = {interface: Link(mbit) for interface in interfaces.values()}
+downlinks = {}
 
 
 def take(source):
     while True:
         packet = os.read(source, 65536)
-        now = time.monotonic()
-        if packet[0] >> 4 != 4 or packet[19] not in interfaces or free_at[source] - now > QUEUE_SECONDS:
+        if packet[0] >> 4 != 4 or packet[19] not in interfaces:
             continue
-        free_at[source] = max(free_at[source], now) + len(packet) / bytes_per_second
-        if random.random() >= loss:
-            heapq.heappush(in_transit, (free_at[source] + delay, packet))
+        left_at = uplinks[source].send(packet, time.monotonic())
+        if left_at is not None and random.random() >= loss:
+            heapq.heappush(in_transit, (left_at + delay, packet, False))
+
+
+def limit(number, rate):
+    interface = interfaces[int(number)]
+    uplinks[interface] = Link(float(rate))
+    downlinks[interface] = Link(float(rate))
 
 
 while True:
     timeout = max(0, in_transit[0][0] - time.monotonic()) if in_transit else None
     readable, _, _ = select.select([0, *interfaces.values()], [], [], timeout)
     if 0 in readable:
-        break
+        commands = os.read(0, 65536)
+        if not commands:
+            break
+        for command in commands.splitlines():
+            limit(*command.split())
+        continue
     for source in readable:
         try:
             take(source)
@@ -59,9 +87,15 @@ while True:
             # No packet is left, or the interface is down.
             pass
     while in_transit and in_transit[0][0] <= time.monotonic():
-        _, packet = heapq.heappop(in_transit)
+        arrived_at, packet, has_passed = heapq.heappop(in_transit)
+        target = interfaces[packet[19]]
+        if target in downlinks and not has_passed:
+            passed_at = downlinks[target].send(packet, arrived_at)
+            if passed_at is not None:
+                heapq.heappush(in_transit, (passed_at, packet, True))
+            continue
         try:
-            os.write(interfaces[packet[19]], packet)
+            os.write(target, packet)
         except OSError:
             # The interface is down or was removed, so the packet is lost.
             pass

@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Browser } from 'puppeteer-core'
+import type { Browser, LaunchOptions, Page } from 'puppeteer-core'
 import { startBrowser } from '../../browser/browser-processes.ts'
 import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
 import type { Network } from './network.ts'
@@ -14,10 +14,14 @@ export interface Tab {
   close(): Promise<void>
 }
 
+export interface ChromiumTab extends Tab {
+  readonly page: Page
+}
+
 /** A browser on a device. */
-export interface Device {
+export interface Device<T extends Tab = Tab> {
   /** Opens a new page with the library. Chromium can open an application's address instead. */
-  open(url?: string): Promise<Tab>
+  open(url?: string): Promise<T>
   /** Ends the whole browser at once. */
   kill(): void
   close(): Promise<void>
@@ -34,7 +38,12 @@ export const callOf = (run: unknown, args: readonly unknown[]): string => `(${St
  * Starts Chromium, which is controlled over a pipe, so that the controlling process needs no access
  * to the device's network.
  */
-export async function startChromium(network: Network, device: string, origin: string): Promise<Device> {
+export async function startChromium(
+  network: Network,
+  device: string,
+  origin: string,
+  options: Pick<LaunchOptions, 'protocolTimeout'> = {},
+): Promise<Device<ChromiumTab>> {
   const { executablePath, env } = await findChromium()
   const home = mkdtempSync(join(tmpdir(), 'tabkeeper-device-'))
   const wrapper = join(home, 'start')
@@ -42,6 +51,7 @@ export async function startChromium(network: Network, device: string, origin: st
   writeFileSync(wrapper, `#!/bin/sh\nexec ${command} ${args.join(' ')} "$@"\n`)
   chmodSync(wrapper, 0o755)
   const { browser, kill, close } = await startBrowser({
+    ...options,
     executablePath: wrapper,
     env: { ...process.env, ...env },
     userDataDir: join(home, 'profile'),
@@ -58,7 +68,7 @@ export async function startChromium(network: Network, device: string, origin: st
   }
 }
 
-async function openTab(browser: Browser, device: string, url: string): Promise<Tab> {
+async function openTab(browser: Browser, device: string, url: string): Promise<ChromiumTab> {
   const page = await browser.newPage()
   await page.evaluateOnNewDocument(NAMES)
   await page.goto(url)
@@ -66,6 +76,7 @@ async function openTab(browser: Browser, device: string, url: string): Promise<T
   page.on('pageerror', (error) => console.error(`${device}: uncaught ${String(error)}`))
   return {
     device,
+    page,
     evaluate: (run, ...args) => page.evaluate(callOf(run, args)) as never,
     close: () => page.close(),
   }

@@ -1,5 +1,6 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import type { Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 
 const PREFIX = 'tabkeeper'
@@ -21,6 +22,8 @@ export class Network {
   readonly #routers = new Map<string, string>()
   readonly #label: string
   #subnets = 0
+  /** The standard input of the delay line. */
+  #lineInput: Writable | null = null
 
   /** `label` distinguishes the networks of one process. */
   constructor(devices: readonly string[], label = '') {
@@ -61,6 +64,7 @@ export class Network {
     const script = fileURLToPath(new URL('./delay-line.py', import.meta.url))
     const [command, args] = this.on(SWITCH, 'python3', script, ...[this.#devices.length, ms, mbit, loss].map(String))
     const line = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.#lineInput = line.stdin
     await new Promise((resolve, reject) => {
       line.stdout.once('data', resolve)
       line.once('exit', () => reject(new Error('The delay line could not start.')))
@@ -70,6 +74,12 @@ export class Network {
       inside(this.space(SWITCH), 'ip', 'link', 'set', `t${index + 1}`, 'netns', this.space(device), 'name', 'e0')
       this.#configure(device)
     }
+  }
+
+  /** Sets the rate of a device's uplink and of its downlink, in Mbit/s. Needs `delay`. */
+  limit(device: string, mbit: number): void {
+    if (this.#lineInput === null) throw new Error('Call `delay` before `limit`.')
+    this.#lineInput.write(`${this.#devices.indexOf(device) + 1} ${mbit}\n`)
   }
 
   /** Adds a device behind `router`, which masquerades it and admits only answers to its packets. */

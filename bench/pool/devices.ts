@@ -1,0 +1,122 @@
+// Measures what a second device does to the time of a laptop's job of photos.
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { loadavg, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { Network } from '../../test/integration/devices/network.ts'
+import { buildPages } from '../../test/integration/devices/pages.ts'
+import { missing } from '../../test/integration/devices/requirements.ts'
+import { servePages, serveSignal } from '../../test/integration/devices/stations.ts'
+import { machine } from '../report.ts'
+import { HANDLER_MS, type Measurement, runBeside, type SecondDevice, type Setup } from './second-device.ts'
+
+/** Milliseconds between any two devices, including the signaling server. */
+const ROUND_TRIP = 40
+const ROUTES = ['direct', 'relayed'] as const
+
+/** `target` is the highest intended ratio of the job's time to its time alone. */
+const SECOND_DEVICES = [
+  { name: 'idle', mbit: 2, hasWorker: false, target: 1.15 },
+  { name: 'slow', mbit: 2, hasWorker: true, target: 1.15 },
+  { name: 'full', mbit: 50, hasWorker: true, quota: 12_000_000, target: 1.15 },
+  { name: 'equal', mbit: 50, hasWorker: true, target: 0.6 },
+] as const
+const NAMES = ['alone', ...SECOND_DEVICES.map(({ name }) => name)]
+
+/** Null is the laptop alone. */
+type Row = (SecondDevice & { readonly target: number }) | null
+
+function positiveInteger(option: string, text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new RangeError(`--${option} must be a positive integer, not "${text}".`)
+  return Number(text)
+}
+
+function selectRows(words: readonly string[]): readonly Row[] {
+  const known = [...NAMES, ...ROUTES]
+  const unknown = words.find((word) => !known.includes(word))
+  if (unknown !== undefined) throw new RangeError(`There is no row "${unknown}". Choose from: ${known.join(' ')}`)
+  const isChosen = (word: string, among: readonly string[]): boolean =>
+    words.includes(word) || !among.some((one) => words.includes(one))
+  const rows = ROUTES.flatMap((route) => SECOND_DEVICES.map((device) => ({ ...device, route })))
+  const chosen = rows.filter(({ name, route }) => isChosen(name, NAMES) && isChosen(route, ROUTES))
+  return isChosen('alone', NAMES) ? [null, ...chosen] : chosen
+}
+
+/** Writes incompressible files of 1 to 3 MB, with the same sizes in every run. Returns their paths. */
+function writePhotos(folder: string, count: number): readonly string[] {
+  return Array.from({ length: count }, (_, n) => {
+    const path = join(folder, `${n}.jpg`)
+    writeFileSync(path, randomBytes(1_000_000 + 20_000 * ((50 + 62 * n) % 101)), { flush: true })
+    return path
+  })
+}
+
+function lineOf(row: Row, measured: Measurement, alone: number | null): string {
+  const { results, took, helped, sentBytes, usefulBytes, problem, notices } = measured
+  const terms = [`${results} results in ${(took / 1000).toFixed(1)} s`]
+  if (row !== null && alone !== null && problem === null) {
+    const ratio = took / alone
+    terms.push(`${ratio.toFixed(2)} times the time alone (${ratio <= row.target ? 'reaches' : 'MISSES'} ${row.target})`)
+  }
+  if (row !== null) terms.push(`${helped} by the second device`)
+  terms.push(`${(sentBytes / 1e6).toFixed(1)} MB sent`)
+  if (usefulBytes > 0) terms.push(`${(sentBytes / usefulBytes).toFixed(2)} bytes for each useful byte`)
+  return [problem, terms.join(', '), ...new Set(notices)].filter((line) => line !== null).join('\n    ')
+}
+
+async function runRows(setup: Setup, rows: readonly Row[]): Promise<void> {
+  let alone: number | null = null
+  for (const row of rows) {
+    const title = (row === null ? 'alone' : `${row.name}, ${row.route}`).padEnd(16)
+    try {
+      const measured = await runBeside(setup, row)
+      console.log(title + lineOf(row, measured, alone))
+      if (measured.problem !== null) process.exitCode = 1
+      else if (row === null) alone = measured.took
+    } catch (error) {
+      console.log(`${title}NOT MEASURED (${String(error)})`)
+      process.exitCode = 1
+    }
+  }
+}
+
+/**
+ * Words after the command select rows: `alone`, `idle`, `slow`, `full` and `equal`, and the routes
+ * `direct` and `relayed`. `--photos` defaults to 100. `--deadline` limits each job, in seconds, and
+ * defaults to twice the handlers' time plus 30. The exit code is 1 if a job lacks results.
+ */
+export async function benchDevices(): Promise<void> {
+  const { values, positionals } = parseArgs({
+    args: process.argv.slice(3),
+    allowPositionals: true,
+    options: { photos: { type: 'string', default: '100' }, deadline: { type: 'string' } },
+  })
+  const rows = selectRows(positionals)
+  const count = positiveInteger('photos', values.photos)
+  const deadline =
+    values.deadline === undefined
+      ? 2 * count * HANDLER_MS + 30_000
+      : 1000 * positiveInteger('deadline', values.deadline)
+  const lacks = await missing(new Set(['ip', 'nft', 'python3']))
+  if (lacks.length > 0) return console.log(`Nothing is measured. ${lacks.join(' ')}`)
+
+  const load = loadavg()
+  const pages = await buildPages()
+  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-photos-'))
+  const network = new Network(['laptop', 'second', 'server'])
+  try {
+    await network.delay(ROUND_TRIP / 2)
+    const [origin] = await Promise.all([
+      servePages(network, 'server', pages.directory),
+      serveSignal(network, 'server', 0, undefined, true, join(folder, 'logs')),
+    ])
+    console.log(`${count} photos of 1 to 3 MB and ${HANDLER_MS} ms, with a round trip of ${ROUND_TRIP} ms:`)
+    await runRows({ network, origin, deadline, photos: writePhotos(folder, count) }, rows)
+  } finally {
+    network.remove()
+    pages.remove()
+    rmSync(folder, { recursive: true, force: true })
+  }
+  console.log(machine(load, []))
+}
