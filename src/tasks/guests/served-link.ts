@@ -1,4 +1,5 @@
 import { swallow } from '../../base/debug.ts'
+import type { ReadOptions, WatchEvent } from '../../client/api.ts'
 import { deleteNode } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import type { QueueContext } from '../queue-context.ts'
@@ -28,6 +29,9 @@ export class ServedLink {
   readonly #path: string
   readonly #onEnd: (goodbye: Goodbye) => void
   #stopTimer = (): void => undefined
+  /** The last read of the link's znode, for as long as its watch guarantees the answer. */
+  #watchedRead: Promise<void> | null = null
+  #stopListening: AbortController | null = null
 
   constructor(context: QueueContext, link: GuestLink, path: string, onEnd: (goodbye: Goodbye) => void) {
     this.#context = context
@@ -40,15 +44,42 @@ export class ServedLink {
   /**
    * Resolves with true if an input that this page has already read may be sent to a guest.
    *
-   * A session's reads never go back in time. So if the input was added after the link was revoked,
-   * this read finds the link's znode deleted, whichever watch events the page has handled so far.
+   * A connection delivers a watch event before any later data. So while the link's watch has not
+   * fired, no input that the page has read was added after a revocation. A read for each input
+   * would prove that too, but it would wait until all earlier writes of the session are committed.
    */
   async isValid(): Promise<boolean> {
-    const { client } = this.#context
-    const stat = await untilAnswered(client, () => client.exists(this.#path))
-    if (stat === null) this.end(GOODBYES.revoked)
+    if (this.goodbye === null) await (this.#watchedRead ?? this.#readAndWatch())
     this.checkExpiry()
     return this.goodbye === null
+  }
+
+  /**
+   * Ends the link if its znode is gone. The answer holds until the watch fires or the connection
+   * breaks: without one, the page's replica answers reads and sends no events.
+   */
+  #readAndWatch(): Promise<void> {
+    const { client } = this.#context
+    const read = async (options?: ReadOptions): Promise<void> => {
+      const stat = await untilAnswered(client, () => client.exists(this.#path, options))
+      if (stat === null) this.end(GOODBYES.revoked)
+    }
+    if (client.state !== 'connected') return read()
+    this.#stopListening = new AbortController()
+    client.onState(this.#invalidate, { signal: this.#stopListening.signal })
+    this.#watchedRead = read({ watch: this.#onChange })
+    this.#watchedRead.catch(this.#invalidate)
+    return this.#watchedRead
+  }
+
+  readonly #onChange = ({ type }: WatchEvent): void => {
+    if (type === 'NodeDeleted') this.end(GOODBYES.revoked)
+    this.#invalidate()
+  }
+
+  readonly #invalidate = (): void => {
+    this.#watchedRead = null
+    this.#stopListening?.abort()
   }
 
   checkExpiry(): void {
@@ -61,6 +92,7 @@ export class ServedLink {
     // Another serving page may have deleted the expired link, which looks like a revocation.
     this.goodbye = this.#isExpired ? GOODBYES.expired : goodbye
     this.#stopTimer()
+    this.#invalidate()
     this.#onEnd(this.goodbye)
   }
 

@@ -7,14 +7,22 @@ const storage = editIn('src/storage')
 /** Mutants of the rules by which access is taken away. */
 export const ACCESS_MUTANTS: readonly Mutant[] = [
   tested(
-    'revocation-by-watch-only',
+    'revocation-by-listing-only',
     'a suspended page sends inputs before it handles the revocation',
     'tasks/guest-access',
-    guests(
-      'served-link',
-      'const stat = await untilAnswered(client, () => client.exists(this.#path))',
-      'const stat = {}',
-    ),
+    guests('served-link', 'if (this.goodbye === null) await (this.#watchedRead ?? this.#readAndWatch())', ''),
+  ),
+  tested(
+    'link-read-once',
+    'a page sends inputs after the event of a revocation',
+    'tasks/served-link',
+    guests('served-link', 'read({ watch: this.#onChange })', 'read()'),
+  ),
+  tested(
+    'link-watched-without-connection',
+    'a disconnected page relies on a watch that cannot fire',
+    'tasks/served-link',
+    guests('served-link', 'client.onState(this.#invalidate, { signal: this.#stopListening.signal })', ''),
   ),
   tested(
     'expiry-by-timer-only',
