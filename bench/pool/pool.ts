@@ -3,29 +3,10 @@ import { loadavg } from 'node:os'
 import { missing } from '../../test/integration/devices/requirements.ts'
 import { machine } from '../report.ts'
 import { runBrowserJobs } from './browser-job.ts'
-import { type Job, type JobResult, runVirtualJob } from './virtual-job.ts'
+import { type JobResult, runVirtualJob } from './virtual-job.ts'
+import { type Row, titleOf, VIRTUAL_JOBS } from './virtual-rows.ts'
 
-const EIGHT = { devices: 8, roundTrip: 80 }
-const LONG_TASKS = { ...EIGHT, ms: 1000, tasks: 160 }
-
-/** Each job with the efficiency that it is to reach, if it has a target. */
-const VIRTUAL_JOBS: readonly (Job & { readonly target?: number })[] = [
-  { ...EIGHT, ms: 20, tasks: 1200, target: 0.75 },
-  { ...EIGHT, ms: 100, tasks: 800, target: 0.9 },
-  { ...EIGHT, ms: 100, tasks: 800, voteAtServer: true, target: 0.88 },
-  { ...EIGHT, ms: 100, tasks: 800, roundTrip: 200, target: 0.8 },
-  LONG_TASKS,
-  { ...LONG_TASKS, slowdown: { speed: 1 / 10, after: 0 } },
-  { ...LONG_TASKS, slowdown: { speed: 1 / 10, after: 0 }, speculative: true, target: 0.88 },
-  { ...LONG_TASKS, slowdown: { speed: 1 / 30, after: 0.9 }, speculative: true, target: 0.88 },
-  { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 } },
-  { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, speculative: true, target: 0.88 },
-  { ...EIGHT, ms: 20, tasks: 1200, mbit: 20 },
-  { ...EIGHT, devices: 100, ms: 1000, tasks: 1000, target: 0.82 },
-  { ...EIGHT, devices: 1, guests: 30, ms: 100, tasks: 3000, target: 0.85 },
-  { ...EIGHT, devices: 2, guests: 30, ms: 100, tasks: 3000, voteAtServer: true },
-]
-const BROWSER_JOB = { devices: 4, roundTrip: 80, ms: 100, tasks: 240, target: 0.8 }
+const BROWSER_JOB = { devices: 4, roundTrip: 80, ms: 100, tasks: 240, floor: 0.8 }
 const ROUNDS = 3
 
 /**
@@ -53,22 +34,11 @@ export async function benchPool(): Promise<void> {
   console.log(machine(load, []))
 }
 
-function lineOf(
-  job: (typeof VIRTUAL_JOBS)[number],
-  { ideal, took, extraRuns }: Omit<JobResult, 'bytesPerTask'>,
-): string {
-  const { devices, guests, roundTrip, tasks, ms, voteAtServer, mbit, slowdown, speculative, target } = job
-  const how = slowdown?.speed === 0 ? 'silent' : `${1 / (slowdown?.speed ?? 1)} times slower`
-  const terms = [
-    `${guests === undefined ? `${devices} devices` : `${guests} guests`}, ${roundTrip} ms, ${tasks} tasks of ${ms} ms`,
-    voteAtServer && 'vote at the server',
-    mbit && `${mbit} Mbit/s`,
-    slowdown && `one ${how}${slowdown.after > 0 ? ' near the end' : ''}`,
-    speculative && 'speculative',
-  ]
+function lineOf(job: Row, { ideal, took, extraRuns }: Omit<JobResult, 'bytesPerTask'>): string {
+  const { tasks, floor } = job
   const efficiency = ideal / took
-  const verdict = target === undefined ? '' : ` (${efficiency >= target ? 'reaches' : 'MISSES'} ${target})`
+  const verdict = ` (${efficiency >= floor ? 'reaches' : 'MISSES'} ${floor})`
   const times = `${(took / 1000).toFixed(1)} s for an ideal of ${(ideal / 1000).toFixed(1)}`
   const rate = `${Math.round((1000 * tasks) / took)} tasks/s`
-  return `${efficiency.toFixed(2)}${verdict}  ${terms.filter(Boolean).join(', ')}: ${times}, ${rate}, ${extraRuns} extra runs`
+  return `${efficiency.toFixed(2)}${verdict}  ${titleOf(job)}: ${times}, ${rate}, ${extraRuns} extra runs`
 }
