@@ -1,4 +1,5 @@
-// Files in virtual time have only zeros, so that neither stores nor digests need memory or time.
+// Files in virtual time have only zeros, so that stores need no memory.
+import { crc32 } from 'node:zlib'
 import { type Hash, pieceSpan } from '../../src/files/pieces.ts'
 import type { FileStore } from '../../src/files/store.ts'
 
@@ -14,7 +15,8 @@ export const zeros = (size: number): Blob =>
     slice: (from: number, to: number) => ({ arrayBuffer: async () => new ArrayBuffer(to - from) }),
   }) as unknown as Blob
 
-export const hashOfZeros: Hash = async ({ length }) => new Uint8Array(32).fill(length % 251)
+/** A cheap checksum. It still tells a piece with other content from one that was never written. */
+export const hashOfZeros: Hash = async (bytes) => new Uint8Array(new Uint32Array(8).fill(crc32(bytes)).buffer)
 
 export function storeOfZeros(): FileStore {
   const files = new Map<string, { readonly size: number; digests: Bytes | null }>()

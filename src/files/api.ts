@@ -50,13 +50,27 @@ export interface CopyOptions extends KeepOptions {
    * first choice for the copy, and these browsers are the second.
    */
   readonly prefer?: readonly string[]
+  /** By default the copy goes to any browser, and a task waits for it. */
+  readonly purpose?: CopyPurpose | undefined
 }
+
+/**
+ * A `delivery` goes only to a gateway or a preferred browser. A *spare* copy is one of a file that
+ * already has its record, so that no work waits for it. It is made when the uplink has capacity
+ * left, and is then added to that record.
+ */
+export type CopyPurpose = 'delivery' | 'spare input' | 'spare result'
 
 /** A file that `store` has stored, and that no task refers to yet. */
 export interface StoredRef {
   readonly ref: FileRef
   /** The browsers that have the file, starting with the one that stored it. */
   readonly holders: readonly string[]
+  /**
+   * COMPAT(0.5): Its `result()` assumes that a completed task's files have their copy. So this is
+   * true only if no such tab shares the store. Remove when 0.5 is refused.
+   */
+  readonly mayCopyLater?: boolean
 }
 
 /** Where `copy` has put a file. */
@@ -87,8 +101,9 @@ export interface FileKeeper {
    */
   store(content: FileContent, id: string, options?: StoreOptions): Promise<StoredRef>
   /**
-   * Copies a stored file to another browser. Resolves with null if no other browser answers.
-   * Rejects with QuotaExceeded, Aborted, or NoNode if this browser does not have the file.
+   * Copies a stored file to another browser. Resolves with null if no other browser answers and has
+   * space, or if a spare copy is unnecessary. Rejects with Aborted, or with NoNode if this browser
+   * does not have the file.
    */
   copy(ref: FileRef, options?: CopyOptions): Promise<Copy | null>
   /** Deletes the reservation, and frees the space unless a task refers to the file. Idempotent. */

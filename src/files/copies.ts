@@ -6,10 +6,10 @@
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError, unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
+import type { CopyPurpose } from './api.ts'
 import type { FileLinks } from './file-links.ts'
 import { type Holder, listHolders } from './holders.ts'
 import type { FileKey } from './messages.ts'
-import { noRoom } from './store.ts'
 
 /**
  * The replication factor: maintenance copies a file again if fewer browsers than this store it.
@@ -21,7 +21,7 @@ export const COPIES = 2
  * the other browser, and to that browser's start of the copy. A browser that is running needs less
  * time than this.
  */
-const SOON = 1200
+export const SOON = 1200
 
 export interface CopyParts {
   readonly client: ZnodeClient
@@ -29,22 +29,25 @@ export interface CopyParts {
   readonly signal: AbortSignal
   readonly onProgress?: (bytes: number) => void
   /**
-   * True if a page is waiting for the copy, so other browsers have only `SOON` to answer. If none
-   * does, maintenance copies the file once another browser is online.
+   * How long another browser may take to answer, in milliseconds. If none does, maintenance copies
+   * the file later.
    */
-  readonly soon?: boolean
+  readonly within?: number | undefined
   /** Browsers that will probably need the file. */
-  readonly prefer?: readonly string[]
+  readonly prefer?: readonly string[] | undefined
+  readonly purpose?: CopyPurpose | undefined
 }
 
+export const isSpare = (purpose: CopyPurpose | undefined): boolean => purpose !== undefined && purpose !== 'delivery'
+
 /**
- * Returns the browsers that could store a copy, except for those in `has`, which already have the
- * file. Browsers that have recently stopped answering are left out, even if their holder node still
- * exists.
+ * Returns the browsers that could store a copy of `size` bytes, except for those in `has`, which
+ * already have the file. Browsers that are full, or have recently stopped answering, are left out.
  */
 export async function otherHolders(
   { client, links, signal }: Pick<CopyParts, 'client' | 'links' | 'signal'>,
   has: readonly string[],
+  size: number,
 ): Promise<readonly Holder[]> {
   const holders = new Map((await listHolders(client, signal)).map((holder) => [holder.browser, holder]))
   // Browsers announce themselves as holders only once the ensemble has files. So that the first
@@ -52,27 +55,40 @@ export async function otherHolders(
   for (const { peer } of links.all())
     if (!holders.has(peer.browser))
       holders.set(peer.browser, { ...peer, room: Number.POSITIVE_INFINITY, lasting: false })
-  return [...holders.values()].filter(({ browser }) => !has.includes(browser) && !links.isGone(browser))
+  return [...holders.values()].filter(
+    ({ browser }) => !has.includes(browser) && !links.isGone(browser) && !links.isFull(browser, size),
+  )
 }
 
 /**
  * A browser counts as having enough space if the file takes at most this share of its free space.
  */
 const ROOM_SHARE = 0.1
+/** A link is slow if another one has been this many times as fast. */
+const SLOW_FACTOR = 4
 
 /**
  * Chooses the holder for a copy. In order of importance, it prefers a gateway, enough free space, a
- * browser that will need the file, and an open link. Ties are broken round-robin, so that no single
- * uplink has to serve all files.
+ * browser that will need the file, a link that is not slow, an open one, and few copies in progress.
+ * Ties are broken round-robin, so that no single uplink has to serve all files.
  */
 function chooseHolder(holders: readonly Holder[], size: number, { links, prefer }: CopyParts): Holder | undefined {
-  const linked = new Set(links.all().map(({ peer }) => peer.browser))
+  const linked = new Map(links.all().map((link) => [link.peer.browser, link]))
+  const rateOf = (browser: string): number => linked.get(browser)?.rate ?? 0
+  const fastest = Math.max(...holders.map(({ browser }) => rateOf(browser)))
+  const isSlow = (browser: string): boolean => rateOf(browser) > 0 && SLOW_FACTOR * rateOf(browser) < fastest
   // One number per criterion, compared in order; higher is better. `turns` numbers the choices made
   // so far, so the last criterion prefers the browser that was chosen longest ago.
   const ranks = ({ browser, lasting, room }: Holder): readonly number[] =>
-    [lasting, Math.min(room * ROOM_SHARE, size), prefer?.includes(browser) === true, linked.has(browser)]
+    [
+      lasting,
+      Math.min(room * ROOM_SHARE, size),
+      prefer?.includes(browser) === true,
+      !isSlow(browser),
+      linked.has(browser),
+    ]
       .map(Number)
-      .concat(-(links.turns.get(browser) ?? 0))
+      .concat(-(linked.get(browser)?.copies ?? 0), -(links.turns.get(browser) ?? 0))
   const compare = (a: readonly number[], b: readonly number[]): number =>
     a.reduce((order, rank, i) => order || (b[i] as number) - rank, 0)
   const [best] = holders.toSorted((a, b) => compare(ranks(a), ranks(b)))
@@ -81,40 +97,25 @@ function chooseHolder(holders: readonly Holder[], size: number, { links, prefer 
 }
 
 /**
- * Throws QuotaExceeded if none of these browsers has space for a file of this size. An empty list
- * is not an error: the file is then stored in this browser only.
- */
-export function checkRoom(holders: readonly Holder[], size: number): void {
-  const [first] = [...holders].sort((a, b) => b.room - a.room)
-  if (first !== undefined && first.room < size) throw noRoom(size - first.room, browserOf(first))
-}
-
-const browserOf = ({ replica }: Holder): string => `The browser of replica ${replica}`
-
-/**
  * Copies the file to one browser that is not in `has`, and returns that browser. Returns null if no
- * other browser could be reached or could store it. Rejects with QuotaExceeded instead if one of
- * them was out of space.
+ * other browser could be reached or could store it.
  */
 export async function copyElsewhere(file: FileKey, has: readonly string[], parts: CopyParts): Promise<Holder | null> {
-  const { links, signal, onProgress, soon = false } = parts
+  const { links, signal, onProgress, within, prefer, purpose } = parts
   const asked = new Set<string>()
-  let refusal: KeeperError | null = null
+  const isEligible = ({ browser, lasting }: Holder): boolean =>
+    !asked.has(browser) && (purpose !== 'delivery' || lasting || prefer?.includes(browser) === true)
   for (;;) {
     if (signal.aborted) throw abortError(signal)
-    const others = await otherHolders(parts, has)
-    const left = others.filter(({ browser }) => !asked.has(browser))
-    const holder = chooseHolder(left, file.size, parts)
-    if (holder === undefined) {
-      if (refusal !== null) throw refusal
-      return null
-    }
+    const others = await otherHolders(parts, has, file.size)
+    const holder = chooseHolder(others.filter(isEligible), file.size, parts)
+    if (holder === undefined) return null
     const { browser } = holder
     asked.add(browser)
-    const link = await links.reach(holder, signal, soon ? SOON : undefined)
+    const link = await links.reach(holder, signal, within)
     try {
       if (link === null) throw new KeeperError('ConnectionLoss')
-      await unlessAborted(link.ask({ kind: 'keep', ...file }, onProgress, soon ? SOON : undefined), signal)
+      await unlessAborted(link.copy(file, { signal, onProgress, within, isSpare: isSpare(purpose) }), signal)
       return holder
     } catch (error) {
       if (signal.aborted) throw abortError(signal)
@@ -125,7 +126,7 @@ export async function copyElsewhere(file: FileKey, has: readonly string[], parts
       }
       // Treat the browser as gone for a while, so that the next copies skip it.
       if (hasCode(error, 'ConnectionLoss')) links.unanswered(browser)
-      if (hasCode(error, 'QuotaExceeded')) refusal = error
+      if (hasCode(error, 'QuotaExceeded')) links.refused(link?.peer ?? holder, file.size)
     }
   }
 }

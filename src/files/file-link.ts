@@ -10,13 +10,14 @@ import {
   decodeMessage,
   encodeMessage,
   errorOf,
+  type FileKey,
   type FileRefusal,
   type Message,
   type Request,
   refusalOf,
 } from './messages.ts'
 import { release } from './pieces.ts'
-import { FrameSender, type Uplink } from './uplink.ts'
+import { FrameSender, type SpareTransfer, type Uplink } from './uplink.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
@@ -44,6 +45,8 @@ export interface LinkParts {
    * Returns undefined if `answer` can be called immediately.
    */
   ready(ask: Request): Promise<void> | undefined
+  /** Returns true if a worker or reader in this page waits for the file. */
+  isWanted(id: string): boolean
   /** Called when the peer has violated the protocol. */
   blame(reason: string): void
   /** Called when either side has sent a request. */
@@ -55,7 +58,17 @@ export interface LinkParts {
   closed(): void
 }
 
+interface CopyTerms {
+  readonly signal: AbortSignal
+  readonly onProgress: ((bytes: number) => void) | undefined
+  readonly within: number | undefined
+  readonly isSpare: boolean
+}
+
+const DROPPED: FileRefusal = { code: 'NoNode', message: 'The copy is not needed any more.', missing: 0 }
+
 interface PendingRequest {
+  readonly id: string
   /** When the request was sent, or its latest progress message arrived. */
   progressAt: number
   /**
@@ -92,6 +105,10 @@ const REQUESTS_MAX = 12
  */
 export class FileLink {
   readonly peer: FilePeer
+  /** The number of copies that the peer was asked for, and has not answered. */
+  copies = 0
+  /** The spare ones among them, by file id. */
+  readonly #spares = new Map<string, SpareTransfer>()
   readonly #link: ByteChannel
   readonly #parts: LinkParts
   readonly #out: FrameSender
@@ -126,6 +143,11 @@ export class FileLink {
     link.onclose = () => this.#end()
   }
 
+  /** See `FrameSender.rate`. */
+  get rate(): number {
+    return this.#out.rate
+  }
+
   /** Aborts when the link is gone. */
   get over(): AbortSignal {
     return this.#over.signal
@@ -141,6 +163,30 @@ export class FileLink {
     return limited(() => this.#askNow(ask, patience, onProgress))
   }
 
+  /**
+   * Asks the peer to keep a copy, and settles like `ask`. The pieces of a spare copy yield to all
+   * other messages, and are refused once the signal has aborted.
+   */
+  async copy(file: FileKey, { signal, onProgress, within, isSpare }: CopyTerms): Promise<void> {
+    const spare: SpareTransfer = { state: 'yielding' }
+    const drop = (): void => {
+      if (spare.state === 'wanted') return
+      spare.state = 'dropped'
+      for (const tag of this.#out.withdraw(spare)) this.#send({ kind: 'refusal', tag, why: DROPPED })
+    }
+    if (isSpare) this.#spares.set(file.id, spare)
+    else this.#spares.delete(file.id)
+    signal.addEventListener('abort', drop)
+    this.copies++
+    try {
+      await this.ask({ kind: 'keep', ...file }, onProgress, within)
+    } finally {
+      this.copies--
+      signal.removeEventListener('abort', drop)
+      if (this.#spares.get(file.id) === spare) this.#spares.delete(file.id)
+    }
+  }
+
   #now(): number {
     return this.#parts.uplink.clock.now()
   }
@@ -150,7 +196,7 @@ export class FileLink {
     // Timed-out requests count too: a frozen page receives them all together when it resumes, and
     // would treat them as a flood.
     if (this.#pending.all.size + this.#late.size >= LIMITS.fileRequestsMax) return Promise.reject(gone('sends nothing'))
-    const request = { progressAt: this.#now(), reports: ask.kind === 'keep', patience, onProgress }
+    const request = { id: ask.id, progressAt: this.#now(), reports: ask.kind === 'keep', patience, onProgress }
     return this.#pending.start(request, (tag) => {
       this.#send({ kind: 'ask', tag, ask })
       this.#parts.used()
@@ -179,8 +225,10 @@ export class FileLink {
     this.#parts.closed()
   }
 
-  #send(message: Message): void {
-    if (this.#open) this.#out.push(encodeMessage(message))
+  #send(message: Message, spare?: SpareTransfer): void {
+    const { tag } = message
+    if (spare?.state === 'dropped') this.#send({ kind: 'refusal', tag, why: DROPPED })
+    else if (this.#open) this.#out.push(encodeMessage(message), tag, spare)
   }
 
   /** Handles an incoming frame. */
@@ -209,7 +257,11 @@ export class FileLink {
     const asked = this.#pending.all.get(message.tag)
     if (asked === undefined) {
       if (!this.#late.has(message.tag)) throw new DecodeError('an answer without a request')
-      if (message.kind !== 'progress') this.#late.delete(message.tag)
+      if (message.kind === 'answer' || message.kind === 'refusal') this.#late.delete(message.tag)
+    } else if (message.kind === 'wanted') {
+      const spare = this.#spares.get(asked.id)
+      if (spare !== undefined) spare.state = 'wanted'
+      this.#parts.uplink.pump()
     } else if (message.kind === 'progress') {
       asked.progressAt = this.#now()
       // The peer has started to work, so the default timeout replaces the one passed to `ask`.
@@ -223,14 +275,18 @@ export class FileLink {
   #answer(tag: number, ask: Request): void {
     if (++this.#unanswered > LIMITS.fileRequestsMax) throw new DecodeError('too many concurrent file requests')
     this.#parts.used()
+    const report = (bytes: number): void => {
+      this.#send({ kind: 'progress', tag, bytes })
+      if (this.#parts.isWanted(ask.id)) this.#send({ kind: 'wanted', tag })
+    }
     const work = async (): Promise<void> => {
       if (!this.#open) return
       const message = await this.#parts
-        .answer(ask, this, (bytes) => this.#send({ kind: 'progress', tag, bytes }))
+        .answer(ask, this, report)
         .then((bytes): Message => ({ kind: 'answer', tag, bytes }))
         .catch((error: unknown): Message => ({ kind: 'refusal', tag, why: refusalOf(error) as FileRefusal }))
       this.#unanswered--
-      this.#send(message)
+      this.#send(message, ask.kind === 'piece' ? this.#spares.get(ask.id) : undefined)
       // The encoded message has its own copy of the piece, so free the original. A list is not
       // freed, because the store reuses it.
       if (ask.kind === 'piece' && message.kind === 'answer') release(message.bytes)

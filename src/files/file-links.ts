@@ -10,10 +10,13 @@ export interface FileLinksParts {
   /** Answers a peer's request. `ready` resolves when it can do so without waiting. */
   readonly answer: LinkParts['answer']
   readonly ready: LinkParts['ready']
+  readonly isWanted: LinkParts['isWanted']
   /** Returns true while the ensemble is applying writes, so that transfers can yield to them. */
   readonly isWriting: () => boolean
   /** Called when a member has violated the protocol, and its link was closed. */
   readonly blame: (peer: ReplicaId, reason: string) => void
+  /** Called once for each browser that turns out to have no space for a copy. */
+  readonly onFull?: (peer: ReplicaId) => void
   /**
    * Tells the page which members it must stay connected to. Called with the whole list when a
    * member is added, and then every 15 seconds until the list is empty.
@@ -43,7 +46,7 @@ const GONE_FOR = 15_000
  * The pool of links over which this browser exchanges files with members (replicas of the ensemble)
  * in other browsers. This code runs in a worker, and only its page can open connections. So it
  * reports which links are *needed*, and the page opens them. It also tracks which browsers have
- * stopped answering.
+ * stopped answering, or are full.
  */
 export class FileLinks {
   /**
@@ -59,7 +62,9 @@ export class FileLinks {
   readonly #needed = new Map<ReplicaId, number>()
   /** The browsers that count as gone, and until when. */
   readonly #gone = new Map<string, number>()
-  #hasTimer = false
+  /** For each browser that has lacked space: the size of that file, and when to ask it again. */
+  readonly #full = new Map<string, { readonly size: number; readonly until: number }>()
+  #stopTimer: (() => void) | null = null
 
   constructor(parts: FileLinksParts) {
     this.#parts = parts
@@ -68,13 +73,14 @@ export class FileLinks {
 
   /** Adds a link for a channel that has opened. */
   opened(link: ByteChannel, peer: FilePeer): void {
-    const { answer, ready, blame } = this.#parts
+    const { answer, ready, isWanted, blame } = this.#parts
     this.#gone.delete(peer.browser)
     const made: FileLink = new FileLink(link, {
       peer,
       uplink: this.#uplink,
       answer,
       ready,
+      isWanted,
       blame: (reason) => blame(peer.replica, reason),
       used: () => this.#need(peer.replica),
       heard: () => this.#gone.delete(peer.browser),
@@ -109,6 +115,18 @@ export class FileLinks {
     return until !== undefined && this.#parts.clock.now() < until
   }
 
+  /** Notes that the peer's browser had no space for a file of `size` bytes. */
+  refused({ browser, replica }: FilePeer, size: number): void {
+    if (!this.#full.has(browser)) this.#parts.onFull?.(replica)
+    this.#full.set(browser, { size, until: this.#parts.clock.now() + GONE_FOR })
+  }
+
+  /** True if the browser has recently had no space for a file of this size, or for a smaller one. */
+  isFull(browser: string, size: number): boolean {
+    const full = this.#full.get(browser)
+    return full !== undefined && size >= full.size && this.#parts.clock.now() < full.until
+  }
+
   /**
    * Returns a link to any member in the peer's browser. If there is none, it asks the page to
    * connect to the peer's replica. Returns null if no link opens in `within` milliseconds.
@@ -127,6 +145,7 @@ export class FileLinks {
 
   close(): void {
     for (const link of [...this.#links]) link.close('closed')
+    this.#stopTimer?.()
   }
 
   #need(peer: ReplicaId): void {
@@ -138,10 +157,9 @@ export class FileLinks {
   /** Reports the needed members to the page, and schedules the removal of expired needs. */
   #updateNeeds(): void {
     this.#parts.need([...this.#needed.keys()])
-    if (this.#hasTimer || this.#needed.size === 0) return
-    this.#hasTimer = true
-    this.#parts.clock.after(NEEDED_FOR, () => {
-      this.#hasTimer = false
+    if (this.#stopTimer !== null || this.#needed.size === 0) return
+    this.#stopTimer = this.#parts.clock.after(NEEDED_FOR, () => {
+      this.#stopTimer = null
       const now = this.#parts.clock.now()
       for (const [peer, until] of this.#needed) if (until <= now) this.#needed.delete(peer)
       this.#updateNeeds()

@@ -14,7 +14,7 @@ export type FileUse =
    */
   | { readonly kind: 'pending' }
   /** A task refers to the file. */
-  | { readonly kind: 'used'; readonly record: FileRecord; readonly version: number }
+  | { readonly kind: 'used'; readonly record: FileRecord }
   /** No task refers to the file, so it can be removed. */
   | { readonly kind: 'unused' }
 
@@ -67,7 +67,7 @@ async function useOf(
     record.owner === path
       ? await hasUsers(client, id, signal)
       : await isNamed(client, id, record.owner, node.stat.czxid, signal)
-  if (isUsed) return { kind: 'used', record, version: node.stat.version }
+  if (isUsed) return { kind: 'used', record }
   try {
     // Delete the record before the content, so that no task can start to use the file after this.
     await deleteNode(client, path, signal)

@@ -95,7 +95,8 @@ export class FolderStore implements FileStore {
   }
 
   /** Starts or resumes writing a file. Rejects with QuotaExceeded (`noRoom`) if it does not fit. */
-  async draft(id: string, size: number): Promise<Draft> {
+  async draft(id: string, size: number, reserve = 0): Promise<Draft> {
+    if (reserve > 0) await this.#probe(id, lengthOf(size) + reserve)
     // Measuring the free space takes longer than storing a small file, so small files use the
     // estimate. If the estimate is too high, the write itself fails, which is just as safe.
     const room = size < this.#room / 100 ? this.#room : await this.#folder.room()
@@ -117,6 +118,22 @@ export class FolderStore implements FileStore {
       throw error
     }
     return new FolderDraft(file, size, had !== length)
+  }
+
+  /**
+   * Rejects unless a new file can grow to `length` bytes. Only an attempt shows that, because
+   * Chromium reports a constant for the free space. Closing the file returns what it has allocated.
+   */
+  async #probe(id: string, length: number): Promise<void> {
+    const file = await stored(() => this.#folder.open(id))
+    try {
+      if ((await file.getSize()) === 0) for (const size of [length, 0]) await stored(() => file.truncate(size))
+    } catch (error) {
+      await file.close()
+      await this.#folder.remove(id)
+      throw error
+    }
+    await file.close()
   }
 
   remove(id: string): Promise<void> {

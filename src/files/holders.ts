@@ -5,11 +5,12 @@ import { fromUtf8, utf8 } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import type { ZnodeClient } from '../client/api.ts'
-import { childrenOf, deleteNode, ensureNode } from '../recipes/nodes.ts'
+import { childrenOf, dataOrNull, deleteNode, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
+import { decodeRecord, encodeRecord, recordPath } from './records.ts'
 
 /** The parent of the holders' ephemeral nodes. */
-const HOLDERS = '/tk/holders'
+export const HOLDERS = '/tk/holders'
 
 export interface Holder {
   readonly browser: string
@@ -75,4 +76,32 @@ export async function listHolders(client: ZnodeClient, signal?: AbortSignal): Pr
       return []
     }
   })
+}
+
+/**
+ * Changes the list of holders in a file's record, with a compare-and-set loop. Resolves with the
+ * new list, or with null if the file has been deleted.
+ */
+export async function changeHolders(
+  client: ZnodeClient,
+  id: string,
+  change: (holders: readonly string[]) => readonly string[],
+): Promise<readonly string[] | null> {
+  const path = recordPath(id)
+  const update = async (): Promise<readonly string[] | null> => {
+    const node = await dataOrNull(client, path)
+    const record = decodeRecord(node?.data ?? null)
+    if (node === null || record === null) return null
+    const holders = [...new Set(change(record.holders))]
+    if (holders.join() !== record.holders.join())
+      await client.setData(path, encodeRecord({ ...record, holders }), { version: node.stat.version })
+    return holders
+  }
+  for (;;) {
+    try {
+      return await untilAnswered(client, update)
+    } catch (error) {
+      if (!hasCode(error, 'BadVersion', 'NoNode')) throw error
+    }
+  }
 }

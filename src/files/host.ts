@@ -2,7 +2,7 @@ import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
-import { abortError } from '../client/abort.ts'
+import { abortError, unlessAborted } from '../client/abort.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
 import type { Random } from '../recipes/context.ts'
@@ -20,7 +20,7 @@ import type {
   StoreOptions,
 } from './api.ts'
 import type { FileContent } from './content.ts'
-import { checkRoom, copyElsewhere, otherHolders } from './copies.ts'
+import { copyElsewhere, isSpare, otherHolders, SOON } from './copies.ts'
 import { copyIntoStore, nameOf } from './copy-into-store.ts'
 import type { FileLink, FilePeer } from './file-link.ts'
 import { FileLinks, type FileLinksParts } from './file-links.ts'
@@ -30,6 +30,7 @@ import type { FileKey, Request } from './messages.ts'
 import { base64Url, type Hash } from './pieces.ts'
 import { reservationPath } from './records.ts'
 import { holdersOf, joinTree, PASSED_ON_ABOVE } from './sources.ts'
+import { SpareCopies } from './spare-copies.ts'
 import type { FileStore, StoredFile } from './store.ts'
 import { Transfer } from './transfer.ts'
 import { Upload } from './upload.ts'
@@ -40,7 +41,7 @@ type Bytes = Uint8Array<ArrayBuffer>
 /** Runs `act` under a named lock that all threads of this browser share. */
 export type Exclusive = <T>(name: string, signal: AbortSignal, act: () => Promise<T>) => Promise<T>
 
-export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
+export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need' | 'onFull'> {
   readonly store: () => Promise<FileStore>
   /**
    * The id of this browser. Copies are counted per browser, because all its tabs may fail together.
@@ -57,6 +58,8 @@ export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
   readonly isAlone?: () => boolean
   /** See `FileKeeper.hasOlderTab`. */
   readonly hasOlderTab?: () => boolean
+  /** See `StoredRef.mayCopyLater`. */
+  readonly hasOlderSibling?: () => boolean
   readonly exclusive: Exclusive
   readonly hash: Hash
   readonly clock: Clock
@@ -89,6 +92,10 @@ const SEEK_EVERY = 5000
  * How long a transfer waits for a link to its best source before it asks others, in milliseconds.
  */
 const BEST_SOURCE_WITHIN = 1500
+/** How long a delivery waits for its browser, in milliseconds. That is enough to open a link. */
+const DELIVER_WITHIN = 5000
+/** The bytes that a copy for another browser must leave free, for this one's log and own work. */
+const COPY_RESERVE: number = 8 * 1024 * 1024
 
 /**
  * The file service of one browser, which runs in the worker of each of its replicas. It stores the
@@ -111,6 +118,9 @@ export class FileHost implements FileKeeper {
   /** Slows file work down while the ensemble is applying writes. */
   readonly #pauses: WritePauses
   readonly #links: FileLinks
+  readonly #spares: SpareCopies
+  /** The fetches that a worker or reader waits for. */
+  readonly #wanted = new Set<{ readonly id: string }>()
   readonly #over = new AbortController()
   readonly #limited = limitConcurrency(STORE_CONCURRENCY)
   /** The files from which other browsers have most recently fetched pieces. */
@@ -135,6 +145,13 @@ export class FileHost implements FileKeeper {
       answer: (ask, from, onProgress) => this.#answer(ask, from, onProgress),
       ready: (ask) => this.#transfers.get(ask.id)?.ready(ask),
       isWriting: () => this.#pauses.isWriting(),
+      isWanted: (id) => [...this.#wanted].some((fetch) => fetch.id === id),
+    })
+    this.#spares = new SpareCopies({
+      ...parts,
+      links: this.#links,
+      signal: this.#over.signal,
+      inSession: (act) => this.#inSession(act),
     })
   }
 
@@ -152,9 +169,7 @@ export class FileHost implements FileKeeper {
     const signal = this.#until(options.signal)
     if (options.isFirst && !this.#parts.isAlone?.()) this.#announcedAt = clock.now() + FIRST_WAIT
     const write = async (): Promise<StoredRef> => {
-      const others = await this.#otherHolders(signal)
-      // Fail early if there are other browsers, but none has space for a copy.
-      checkRoom(others, size)
+      const others = await this.#otherHolders(size, signal)
       // If a copy to another browser will follow, storing the file here is half of the progress.
       const share = others.length > 0 || clock.now() < this.#announcedAt ? 0.5 : 1
       const onProgress = (bytes: number): void => options.onProgress?.({ done: Math.floor(bytes * share), total: size })
@@ -163,7 +178,11 @@ export class FileHost implements FileKeeper {
         // No other worker knows the id yet, so this needs no lock.
         const digests = await copyIntoStore(id, content, store, hash, signal, onProgress, this.#pauses.between(signal))
         const digest = base64Url(await hash(digests))
-        return { ref: { id, digest, size, type, name: nameOf(content) }, holders: [browser] }
+        return {
+          ref: { id, digest, size, type, name: nameOf(content) },
+          holders: [browser],
+          mayCopyLater: !this.#parts.hasOlderSibling?.(),
+        }
       } catch (error) {
         // No task refers to the file yet. If this removal fails too, maintenance removes it later.
         await store.remove(id).catch(swallow())
@@ -173,22 +192,23 @@ export class FileHost implements FileKeeper {
     return this.#limited(write, weightOf(size), options.isInput)
   }
 
-  /** Copies a stored file to one other browser. Resolves with null if none answers. */
+  /** Copies a stored file to one other browser. Resolves with null if none takes it. */
   async copy({ id, size, digest }: FileRef, options: CopyOptions = {}): Promise<Copy | null> {
     const { browser, clock } = this.#parts
     const signal = this.#until(options.signal)
-    if (clock.now() < this.#announcedAt && (await this.#otherHolders(signal)).length === 0) {
+    if (clock.now() < this.#announcedAt && (await this.#otherHolders(size, signal)).length === 0) {
       await sleep(clock, Math.max(0, this.#announcedAt - clock.now()), signal)
     }
-    if ((await this.#otherHolders(signal)).length === 0) return null
+    if ((await this.#otherHolders(size, signal)).length === 0) return null
     // A thin client (a page without a replica) may have stored the file through another member.
     if (!(await this.has({ id, size, digest }))) throw notHere()
     const onProgress = (bytes: number): void => options.onProgress?.({ done: (size + bytes) >>> 1, total: size })
-    // `soon` sets a short timeout for other browsers, because the page is waiting.
-    const parts = { links: this.#links, signal, onProgress, soon: true, prefer: options.prefer ?? [] }
-    const holder = await this.#inSession((client) =>
-      copyElsewhere({ id, size, digest }, [browser], { ...parts, client }),
-    )
+    const { prefer, purpose } = options
+    const terms = { signal, onProgress, prefer, purpose, within: purpose === 'delivery' ? DELIVER_WITHIN : SOON }
+    const file = { id, size, digest }
+    const holder = isSpare(purpose)
+      ? await this.#spares.make(file, terms)
+      : await this.#inSession((client) => copyElsewhere(file, [browser], { ...terms, links: this.#links, client }))
     return holder && { browser: holder.browser, lasting: holder.lasting }
   }
 
@@ -234,11 +254,16 @@ export class FileHost implements FileKeeper {
   #fetch(ref: FileRef, options: OpenOptions): Promise<StoredFile> {
     const signal = this.#until(options.signal)
     const { onProgress, onWaiting = () => undefined } = options
-    return this.#obtain(ref, {
+    const fetch = { id: ref.id }
+    this.#wanted.add(fetch)
+    const stored = this.#obtain(ref, {
       signal,
       onWaiting,
       onProgress: (done) => onProgress?.({ done, total: ref.size }),
     })
+    // After an abort, the transfer ends in the background.
+    stored.catch(swallow())
+    return unlessAborted(stored, signal).finally(() => this.#wanted.delete(fetch))
   }
 
   /** Deletes a file's reservation, and the file too unless a task refers to it. */
@@ -266,7 +291,7 @@ export class FileHost implements FileKeeper {
     const maintain = async (): Promise<void> => {
       const store = await this.#files()
       const client = (): ZnodeClient => this.#session()
-      await maintainFiles({ about: { browser, replica, lasting }, store, links: this.#links, clock, client, signal })
+      await maintainFiles({ about: { browser, replica, lasting }, store, spares: this.#spares, clock, client, signal })
     }
     exclusive('files', signal, maintain).catch(() => {
       this.#maintains = false
@@ -307,8 +332,8 @@ export class FileHost implements FileKeeper {
     }
   }
 
-  #otherHolders(signal: AbortSignal): ReturnType<typeof otherHolders> {
-    return this.#inSession((client) => otherHolders({ client, links: this.#links, signal }, [this.browser]))
+  #otherHolders(size: number, signal: AbortSignal): ReturnType<typeof otherHolders> {
+    return this.#inSession((client) => otherHolders({ client, links: this.#links, signal }, [this.browser], size))
   }
 
   /** Combines the caller's signal with the one that aborts when this host closes. */
@@ -445,6 +470,7 @@ export class FileHost implements FileKeeper {
         { id, size, digest },
         {
           from,
+          reserve: COPY_RESERVE,
           signal,
           onProgress: (bytes) => {
             stored = bytes
@@ -466,6 +492,7 @@ export class FileHost implements FileKeeper {
 interface Fetching {
   /** The only source to fetch from. By default, any browser that has the file is used. */
   readonly from?: FileLink
+  readonly reserve?: number
   readonly signal: AbortSignal
   readonly onProgress: (bytes: number) => void
   readonly onWaiting: () => void

@@ -1,15 +1,13 @@
 import { swallow } from '../base/debug.ts'
-import { hasCode } from '../base/errors.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
 import { sleep } from '../recipes/deadline.ts'
-import { untilAnswered } from '../recipes/retry.ts'
-import { COPIES, copyElsewhere } from './copies.ts'
-import type { FileLinks } from './file-links.ts'
+import { COPIES } from './copies.ts'
 import { type FileUse, findUses } from './file-use.ts'
-import { announceHolder, type Holder, listHolders, updateHolder } from './holders.ts'
-import { encodeRecord, type FileRecord, recordPath } from './records.ts'
+import { announceHolder, changeHolders, type Holder, listHolders, updateHolder } from './holders.ts'
+import { type FileRecord, recordPath } from './records.ts'
 import { forgetFetchers } from './sources.ts'
+import type { SpareCopies } from './spare-copies.ts'
 import type { FileStore } from './store.ts'
 
 /** How often the stored files are compared with their znodes, in milliseconds. */
@@ -34,7 +32,7 @@ export interface MaintenanceParts {
    */
   readonly about: Omit<Holder, 'room'>
   readonly store: FileStore
-  readonly links: FileLinks
+  readonly spares: SpareCopies
   readonly clock: Clock
   /** Returns the current session. When it ends, the next call returns a new one. */
   readonly client: () => ZnodeClient
@@ -72,7 +70,10 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
       // Each browser that downloads a large file registers a znode, so that these browsers can
       // relay the file to each other. Delete these znodes for the files that were removed.
       await forgetFetchers(client, (id) => uses.get(id)?.kind === 'unused')
-      await repairs.look(client, uses)
+      const present = new Set((await listHolders(client, signal)).map(({ browser }) => browser))
+      // The write of its node makes the dispatcher look again at the tasks that wait for files.
+      if (await adoptFiles(parts, client, uses, present)) await updateHolder(client, holder, signal)
+      repairs.look(uses, present)
     } catch (error) {
       // The session may have ended, or the disk may have failed. The next round tries again.
       if (signal.aborted) throw error
@@ -98,6 +99,26 @@ export async function removeUnused(
   return uses
 }
 
+/**
+ * Makes this browser a holder of the files that it has merely fetched, if none of their holders is
+ * online. Returns true if there were any.
+ */
+async function adoptFiles(
+  { about, store }: MaintenanceParts,
+  client: ZnodeClient,
+  uses: ReadonlyMap<string, FileUse>,
+  present: ReadonlySet<string>,
+): Promise<boolean> {
+  let hasAdopted = false
+  for (const [id, use] of uses) {
+    if (use.kind !== 'used' || use.record.holders.some((browser) => present.has(browser))) continue
+    if ((await store.find(id)) === null) continue
+    await changeHolders(client, id, (holders) => [...holders, about.browser])
+    hasAdopted = true
+  }
+  return hasAdopted
+}
+
 /** Copies a file to another browser once it has had too few copies for a while. */
 class Repairs {
   readonly #parts: MaintenanceParts
@@ -110,15 +131,14 @@ class Repairs {
   }
 
   /** Finds the files that this browser must copy now, and starts copying them in the background. */
-  async look(client: ZnodeClient, uses: ReadonlyMap<string, FileUse>): Promise<void> {
-    const { about, clock, signal } = this.#parts
-    const present = new Set((await listHolders(client, signal)).map(({ browser }) => browser))
+  look(uses: ReadonlyMap<string, FileUse>, present: ReadonlySet<string>): void {
+    const { about, clock } = this.#parts
     const now = clock.now()
-    const due: { readonly id: string; readonly record: FileRecord; readonly version: number }[] = []
+    const due = new Map<string, FileRecord>()
     for (const id of this.#tooFewCopiesSince.keys()) if (!uses.has(id)) this.#tooFewCopiesSince.delete(id)
     for (const [id, use] of uses) {
       if (use.kind !== 'used') continue
-      const { record, version } = use
+      const { record } = use
       const living = record.holders.filter((browser) => present.has(browser))
       // Enough browsers have the file, or there is no other browser to copy it to.
       if (living.length >= COPIES || present.size <= living.length) {
@@ -131,35 +151,24 @@ class Repairs {
       // holder may come back.
       const isDue = record.holders.length < COPIES || now - since >= AWAY_MAX
       // Only the first online holder makes the copy.
-      if (isDue && living[0] === about.browser) due.push({ id, record: { ...record, holders: living }, version })
+      if (isDue && living[0] === about.browser) due.set(id, record)
     }
-    if (due.length === 0 || this.#running) return
+    if (due.size === 0 || this.#running) return
     this.#running = true
-    void this.#repair(client, due).finally(() => {
+    void this.#repair(due, present).finally(() => {
       this.#running = false
     })
   }
 
-  /**
-   * Copies each file to another browser. Then updates its record to list the online holders plus
-   * that browser.
-   */
-  async #repair(
-    client: ZnodeClient,
-    due: readonly { readonly id: string; readonly record: FileRecord; readonly version: number }[],
-  ): Promise<void> {
-    for (const { id, record, version } of due) {
-      try {
-        const { size, digest, holders } = record
-        const copy = await copyElsewhere({ id, size, digest }, holders, { ...this.#parts, client })
-        if (copy === null) continue
-        const data = encodeRecord({ ...record, holders: [...holders, copy.browser] })
-        await untilAnswered(client, (options) => client.setData(recordPath(id), data, { ...options, version }))
-      } catch (error) {
-        // Another browser has copied it, the task is gone, or there is no room. The next round
-        // finds out what is still missing.
-        if (hasCode(error, 'SessionExpired', 'Closed', 'Aborted')) return
-      }
+  /** Copies each file to another browser, which replaces the holders that are not `present`. */
+  async #repair(due: ReadonlyMap<string, FileRecord>, present: ReadonlySet<string>): Promise<void> {
+    const { spares, signal } = this.#parts
+    for (const [id, { size, digest, holders, owner }] of due) {
+      if (signal.aborted) return
+      const lost = holders.filter((browser) => !present.has(browser))
+      const purpose = owner === recordPath(id) ? 'spare input' : 'spare result'
+      // The next round finds out what is still missing.
+      await spares.make({ id, size, digest }, { signal, lost, purpose }).catch(swallow())
     }
   }
 }

@@ -32,6 +32,8 @@ export type Message =
    * Sent during a `keep`, after each piece and every second. `bytes` counts what is stored so far.
    */
   | { readonly kind: 'progress'; readonly tag: number; readonly bytes: number }
+  /** Sent during a `keep`, if a worker or reader in the receiving browser waits for the file. */
+  | { readonly kind: 'wanted'; readonly tag: number }
 
 /**
  * An error reply. With QuotaExceeded, `missing` is how many more bytes of space are needed, if
@@ -49,8 +51,11 @@ const MESSAGES = ['ask', 'answer', 'refusal', 'progress'] as const
 /** The codes of a refusal. All others are sent as StorageFailed. */
 const CODES = ['StorageFailed', 'NoNode', 'QuotaExceeded'] as const
 const TEXT_MAX = 1000
+/** `wanted` is encoded as a progress of so many bytes, which releases before 0.6 take for 0. */
+const WANTED: number = 2 ** 32
 
 export function encodeMessage(sent: Message): Uint8Array<ArrayBuffer> {
+  if (sent.kind === 'wanted') return encodeMessage({ kind: 'progress', tag: sent.tag, bytes: WANTED })
   // For an answer, allocate the exact length, so that the buffer never has to grow. Growing would
   // copy the piece.
   const length = sent.kind === 'answer' ? sent.bytes.length + 9 : 128
@@ -78,8 +83,10 @@ export const decodeMessage = (bytes: Uint8Array): Message =>
       case 'answer':
         // A copy, because the buffer of the message is used again or released.
         return { kind, tag, bytes: reader.bytes().slice() }
-      case 'progress':
-        return { kind, tag, bytes: reader.long() }
+      case 'progress': {
+        const bytes = reader.long()
+        return bytes === WANTED ? { kind: 'wanted', tag } : { kind, tag, bytes }
+      }
       case 'refusal': {
         const code = CODES[reader.byte()] ?? 'StorageFailed'
         return { kind, tag, why: { code, message: reader.text().slice(0, TEXT_MAX), missing: reader.long() } }

@@ -2,7 +2,7 @@ import { swallow } from '../base/debug.ts'
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import { PendingCalls } from '../base/pending-calls.ts'
 import { abortError } from '../client/abort.ts'
-import type { FileKeeper, FileProgress, FileRef, OpenOptions, StoredRef } from './api.ts'
+import type { CopyPurpose, FileKeeper, FileProgress, FileRef, OpenOptions, StoredRef } from './api.ts'
 import type { FileContent } from './content.ts'
 import type { FileHost, KeptFile } from './host.ts'
 import { decodeRecord, isFileId } from './records.ts'
@@ -17,7 +17,8 @@ import { decodeRecord, isFileId } from './records.ts'
  *
  * - `keep` stores a file in the worker's browser under `id`. `isFirst` marks the ensemble's first
  *   file.
- * - `copy` copies a file to a second browser, if possible to one of those in `prefer`.
+ * - `copy` copies a file to a second browser, if possible to one of those in `prefer`. Releases
+ *   before 0.6 ignore its `purpose`.
  * - `open` returns a file, and fetches it if necessary. With `takesBytes`, which older releases
  *   ignore, it may return the file's bytes. `has` checks whether it is stored.
  * - `drop` deletes a newly stored file, unless a task refers to it.
@@ -36,7 +37,12 @@ type Call =
       readonly isFirst?: boolean
       readonly isInput?: boolean
     }
-  | { readonly kind: 'copy'; readonly ref: FileRef; readonly prefer: readonly string[] }
+  | {
+      readonly kind: 'copy'
+      readonly ref: FileRef
+      readonly prefer: readonly string[]
+      readonly purpose?: CopyPurpose | undefined
+    }
   | { readonly kind: 'open' | 'has'; readonly ref: FileRef; readonly takesBytes?: true }
   | { readonly kind: 'drop'; readonly id: string }
   | { readonly kind: 'hasOlderTab' }
@@ -116,7 +122,8 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
       const { data } = kept.ops.at(-1) as { readonly data: Uint8Array }
       return { ref: kept.ref, holders: decodeRecord(data)?.holders ?? [] }
     },
-    copy: (ref, options = {}) => ask({ kind: 'copy', ref, prefer: options.prefer ?? [] }, options),
+    copy: (ref, options = {}) =>
+      ask({ kind: 'copy', ref, prefer: options.prefer ?? [], purpose: options.purpose }, options),
     drop,
     // A worker of 0.4 rejects this call as unknown.
     hasOlderTab: () => ask<boolean>({ kind: 'hasOlderTab' }).catch(swallow(true)),
@@ -169,7 +176,7 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
         isInput: call.isInput === true,
       })
     case 'copy':
-      return host.copy(call.ref, { ...options, prefer: call.prefer })
+      return host.copy(call.ref, { ...options, prefer: call.prefer, purpose: call.purpose })
     case 'drop':
       return host.drop(call.id)
     case 'hasOlderTab':

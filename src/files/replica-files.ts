@@ -24,7 +24,12 @@ interface Replica {
 }
 
 type FilesEvent =
-  | { readonly kind: 'notice'; readonly code: 'BadPeer'; readonly message: string; readonly peer: ReplicaId }
+  | {
+      readonly kind: 'notice'
+      readonly code: 'BadPeer' | 'DeviceFull'
+      readonly message: string
+      readonly peer: ReplicaId
+    }
   | { readonly kind: 'linksNeeded'; readonly peers: readonly ReplicaId[] }
 
 interface FilesPlace {
@@ -43,6 +48,7 @@ interface FilesLink {
    */
   readonly further: Further<ByteChannel>
   readonly peer: ReplicaId
+  readonly build?: string
   readonly about: { readonly browser: string }
 }
 
@@ -68,6 +74,8 @@ export class ReplicaFiles {
   readonly #over = new AbortController()
   /** True until the first link to another member has opened. */
   #isAlone = true
+  /** The builds of the tabs in this browser that have had a link to this one. */
+  readonly #siblingBuilds = new Set<string | undefined>()
 
   constructor(place: FilesPlace, { clock, random, ...platform }: FilesPlatform) {
     const { self, browser, replica, post } = place
@@ -80,10 +88,17 @@ export class ReplicaFiles {
       // peers.
       blame: (peer, reason) =>
         post({ kind: 'notice', code: 'BadPeer', message: `no files from replica ${peer}: ${reason}`, peer }),
+      onFull: (peer) => {
+        const message = `Replica ${peer} has no space for the files of tasks, so they may have only one copy. Free some space on that device.`
+        post({ kind: 'notice', code: 'DeviceFull', message, peer })
+      },
       need: (peers) => post({ kind: 'linksNeeded', peers }),
       isAlone: () => this.#isAlone,
       // COMPAT(0.4): All releases up to it call themselves 0.1.0. Remove when 0.4 is refused.
       hasOlderTab: () => replica.tabBuilds.some((build) => build.startsWith('tabkeeper 0.1.')),
+      // COMPAT(0.5): Remove when 0.5 is refused.
+      hasOlderSibling: () =>
+        replica.tabBuilds.some((build) => this.#siblingBuilds.has(build) && /^tabkeeper 0\.[15]\./.test(build)),
       applied: () => {
         applied = answerTo(replica)?.zxid ?? applied
         return applied
@@ -102,7 +117,8 @@ export class ReplicaFiles {
     serveFiles(port, this.#host)
   }
 
-  linkOpened({ further: { files }, peer, about }: FilesLink): void {
+  linkOpened({ further: { files }, peer, about, build }: FilesLink): void {
+    if (about.browser === this.#host.browser) this.#siblingBuilds.add(build)
     this.#isAlone = false
     if (files !== undefined) this.#host.linkOpened(files, { replica: peer, browser: about.browser })
   }

@@ -11,6 +11,9 @@ const MOST = 2 * 1024 * 1024
 const TARGET_MIN = 3
 const TARGET_MAX = 40
 
+/** Returns the target queueing delay for a link with this minimum round-trip time. */
+export const targetDelay = (base: number): number => Math.min(TARGET_MAX, Math.max(TARGET_MIN, base / 2))
+
 /** The measurement from one acknowledged frame. Times are in milliseconds. */
 export interface DelaySample {
   /** The minimum round-trip time of the frame's link. */
@@ -59,7 +62,7 @@ export class SendWindow {
 
   /** Takes one measurement, and adjusts the window if a round (one round trip) has ended. */
   sample({ base, delay, inFlight }: DelaySample, now: number): void {
-    const target = Math.min(TARGET_MAX, Math.max(TARGET_MIN, base / 2))
+    const target = targetDelay(base)
     this.#delay = Math.min(this.#delay, delay)
     // Bytes are sent in whole frames, so a window grows from its own size if less than a frame of
     // it was unused. On a long path, a smaller step would never add a frame.

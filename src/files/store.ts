@@ -10,9 +10,10 @@ export interface FileStore {
   /**
    * Starts writing a file, or resumes an unfinished one. Rejects with QuotaExceeded if there is no
    * space for the whole file. Where the platform allows it, the space is reserved immediately. The
-   * caller ensures that a file has only one draft at a time.
+   * caller ensures that a file has only one draft at a time. A store that can allocate space also
+   * refuses a file that would leave fewer than `reserve` bytes free.
    */
-  draft(id: string, size: number): Promise<Draft>
+  draft(id: string, size: number, reserve?: number): Promise<Draft>
   /** Idempotent. May reject while the file is being written or read. */
   remove(id: string): Promise<void>
   /** Lists all files, complete or not, with their sizes. */

@@ -19,6 +19,8 @@ export interface TransferParts {
   /** The links to browsers that may have the file, the best first. */
   readonly sources: () => readonly FileLink[]
   readonly signal: AbortSignal
+  /** The bytes that must stay free in the store. */
+  readonly reserve?: number
   /** Called with the number of bytes that are stored. */
   readonly onProgress: (bytes: number) => void
   /** Called when no browser that has the file has been reachable for two seconds. */
@@ -104,8 +106,8 @@ export class Transfer {
   readonly wake = (): void => this.#changed.wake()
 
   /**
-   * Resolves when the file is complete. Rejects when the signal aborts, and with QuotaExceeded and
-   * StorageFailed.
+   * Resolves when the file is complete. Rejects with QuotaExceeded and StorageFailed. If the signal
+   * aborts, it first stores the pieces that it has requested, because they are sent anyway.
    */
   run(): Promise<void> {
     const running = this.#run()
@@ -120,8 +122,8 @@ export class Transfer {
     try {
       while (this.#missing?.isEmpty !== true) {
         if (this.#failure !== null) throw this.#failure.error
-        if (signal.aborted) throw abortError(signal)
-        this.#askMore()
+        if (!signal.aborted) this.#askMore()
+        else if (this.#asked.size === 0) throw abortError(signal)
         const stop = clock.after(REST, this.wake)
         await this.#changed.wait()
         stop()
@@ -254,7 +256,7 @@ export class Transfer {
   async #pullPieces(link: FileLink, draft: Draft, missing: MissingPieces): Promise<void> {
     const { id, size } = this.#file
     for (;;) {
-      const index = this.#over || this.#isOutranked(link) ? null : missing.next()
+      const index = this.#over || this.#parts.signal.aborted || this.#isOutranked(link) ? null : missing.next()
       if (index === null) return
       let isStored = false
       try {
@@ -285,7 +287,7 @@ export class Transfer {
   #begin(): Promise<{ readonly draft: Draft; readonly missing: MissingPieces }> {
     this.#begun ??= this.#onDisk(async () => {
       const { id, size } = this.#file
-      const draft = await this.#parts.store.draft(id, size)
+      const draft = await this.#parts.store.draft(id, size, this.#parts.reserve)
       const numbers: number[] = []
       for (let i = 0; i < pieceCount(size); i++) {
         const bytes = draft.isNew ? null : await draft.read(i)

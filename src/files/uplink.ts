@@ -3,7 +3,7 @@ import type { Clock } from '../client/clock.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
 import { FrameQueue } from '../transport/framing.ts'
 import { release } from './pieces.ts'
-import { SendWindow } from './send-window.ts'
+import { SendWindow, targetDelay } from './send-window.ts'
 
 /**
  * A receiver acknowledges only once per this many bytes. A smaller remainder may stay
@@ -37,6 +37,22 @@ const PAUSE_SHARE = 3
 const PAUSE_MAX = 50
 /** The memory of this many frames is released together, which is faster than one by one. */
 const RELEASED_TOGETHER = 32
+/** A spare copy that yields still sends a frame in so many milliseconds, lest its requests time out. */
+const TRICKLE_EVERY = 1000
+
+/** A spare copy in progress. It is `wanted` once a worker or reader at the peer waits for it. */
+export interface SpareTransfer {
+  state: 'yielding' | 'wanted' | 'dropped'
+}
+
+/** A large message that waits to be sent. */
+interface Answer {
+  readonly bytes: Uint8Array
+  readonly tag: number
+  readonly spare: SpareTransfer | undefined
+}
+
+const isWanted = ({ spare }: Answer): boolean => spare === undefined || spare.state === 'wanted'
 
 /**
  * Congestion control for file transfers. A *link* is a channel to another browser. It carries
@@ -45,6 +61,9 @@ const RELEASED_TOGETHER = 32
  * All file links of a replica share the device's uplink, so this sends their frames round-robin,
  * within one shared congestion window, and paced over the round trip. Each link also has its own
  * window, so that a slow receiver cannot use up the shared one.
+ *
+ * Spare copies are scavenger traffic. On its own link, such a piece starts only if nothing else
+ * waits. While another link has wanted data, it is sent only as long as it sees no queueing delay.
  */
 export class Uplink {
   readonly window = new SendWindow()
@@ -67,7 +86,11 @@ export class Uplink {
   pump(): void {
     const now = this.clock.now()
     let inFlight = 0
-    for (const sender of this.senders) inFlight += sender.inFlight(now)
+    let isContended = false
+    for (const sender of this.senders) {
+      inFlight += sender.inFlight(now)
+      isContended ||= sender.wanted > SMALL
+    }
     // A sender that has sent a frame moves to the end of the set, so this loop visits it again.
     for (const sender of this.senders) {
       if (!sender.canSend) continue
@@ -75,6 +98,7 @@ export class Uplink {
       let at = sender.pausedUntil
       if (!sender.isUrgent) {
         at = Math.max(at, inFlight < this.window.bytes ? this.#nextAt - BURST : now + LOOK_EVERY)
+        if (isContended && sender.wanted === 0) at = Math.max(at, sender.yieldsUntil)
       }
       if (at > now) {
         this.#wakeAt(at, now)
@@ -118,6 +142,8 @@ interface SentFrame {
 export class FrameSender {
   /** The minimum round-trip time, in milliseconds. Null until a frame has been acknowledged. */
   base: number | null = null
+  /** The highest rate that the link has delivered, in bytes per millisecond. 0 until it is known. */
+  rate = 0
   /** The end of this link's pause, which leaves the CPU to the ensemble's writes. */
   pausedUntil = Number.NEGATIVE_INFINITY
   /**
@@ -137,9 +163,14 @@ export class FrameSender {
    * empty. `#out` is strictly first-in, first-out, so requests and small files would otherwise wait
    * there behind several pieces.
    */
-  readonly #answers: Uint8Array[] = []
+  readonly #answers: Answer[] = []
   /** The answer that is being cut into frames. */
-  #current: Uint8Array | undefined
+  #current: Answer | undefined
+  /** The bytes of the small messages that were queued behind `#current`. */
+  #behindCurrent = 0
+  #sentAt = Number.NEGATIVE_INFINITY
+  /** True if the latest frame that was acknowledged has hardly waited in the network. */
+  #isPathIdle = false
   /** The total number of bytes sent. */
   #sent = 0
   #onDrained = (): void => undefined
@@ -152,9 +183,15 @@ export class FrameSender {
     uplink.senders.add(this)
   }
 
-  /** The bytes that wait to be sent. */
-  get waiting(): number {
-    return this.#answers.reduce((sum, { length }) => sum + length, this.#out.bytes)
+  /** The bytes that wait to be sent, without those of spare copies. */
+  get wanted(): number {
+    const begun = this.#current === undefined || isWanted(this.#current) ? this.#out.bytes : this.#behindCurrent
+    return this.#answers.reduce((sum, answer) => sum + (isWanted(answer) ? answer.bytes.length : 0), begun)
+  }
+
+  /** When a spare copy may send its next frame, if other links have wanted data. */
+  get yieldsUntil(): number {
+    return this.#sentAt + (this.#isPathIdle ? 0 : TRICKLE_EVERY)
   }
 
   /** True if all that is left in `#out` is small, such as a request or a progress message. */
@@ -163,7 +200,7 @@ export class FrameSender {
   }
 
   get canSend(): boolean {
-    return this.waiting > 0 && this.#channel.bufferedBytes < this.#window.bytes
+    return this.#out.bytes + this.#answers.length > 0 && this.#channel.bufferedBytes < this.#window.bytes
   }
 
   /** The bytes that count towards the shared window. */
@@ -174,15 +211,27 @@ export class FrameSender {
   }
 
   /** Queues a message. The caller gives up the buffer, which may be freed after sending. */
-  push(message: Uint8Array): void {
-    if (message.length <= SMALL) this.#out.push(message)
-    else this.#answers.splice(this.#answers.findLastIndex(({ length }) => length <= message.length) + 1, 0, message)
+  push(bytes: Uint8Array, tag = 0, spare?: SpareTransfer): void {
+    if (bytes.length <= SMALL) {
+      this.#out.push(bytes)
+      this.#behindCurrent += bytes.length
+    } else {
+      const at = this.#answers.findLastIndex((other) => other.bytes.length <= bytes.length) + 1
+      this.#answers.splice(at, 0, { bytes, tag, spare })
+    }
     this.#uplink.pump()
   }
 
-  /** Resolves when less than one piece is waiting to be sent. */
+  /** Removes the answers of a spare copy that have not begun, and returns their tags. */
+  withdraw(spare: SpareTransfer): readonly number[] {
+    const withdrawn = this.#answers.filter((answer) => answer.spare === spare)
+    for (const answer of withdrawn) this.#answers.splice(this.#answers.indexOf(answer), 1)
+    return withdrawn.map(({ tag }) => tag)
+  }
+
+  /** Resolves when less than one wanted piece is waiting to be sent. */
   async drained(): Promise<void> {
-    while (this.waiting >= LIMITS.filePieceBytes) {
+    while (this.wanted >= LIMITS.filePieceBytes) {
       await new Promise<void>((resolve) => {
         this.#onDrained = resolve
       })
@@ -192,20 +241,22 @@ export class FrameSender {
   /** Sends one frame, and returns its length. `onAll` is the bytes in flight on all links. */
   sendFrame(onAll: number, now: number): number {
     if (this.#out.bytes === 0) {
-      this.#current = this.#answers.shift() as Uint8Array
-      this.#out.push(this.#current)
+      this.#current = this.#answers.splice(Math.max(0, this.#answers.findIndex(isWanted)), 1)[0] as Answer
+      this.#behindCurrent = 0
+      this.#out.push(this.#current.bytes)
     }
     const frame = this.#out.next() as Uint8Array
     const { length } = frame
     this.#sent += length
+    this.#sentAt = now
     this.#channel.send(frame)
     this.#unacknowledged.push({ end: this.#sent, at: now, onLink: this.#channel.bufferedBytes, onAll: onAll + length })
     if (this.isConnected) this.#uplink.release(frame)
     if (this.#out.bytes === 0 && this.#current !== undefined) {
-      release(this.#current)
+      release(this.#current.bytes)
       this.#current = undefined
     }
-    if (this.waiting < LIMITS.filePieceBytes) this.#onDrained()
+    if (this.wanted < LIMITS.filePieceBytes) this.#onDrained()
     return length
   }
 
@@ -239,6 +290,8 @@ export class FrameSender {
     const base = Math.min(took, (this.base ?? took) * (this.#window.isLeast && window.isLeast ? 1.02 : 1))
     const isFirst = this.base === null
     this.base = base
+    this.rate = Math.max(this.rate, onLink / Math.max(took, 1))
+    this.#isPathIdle = !isFirst && took - base < targetDelay(base) / 4
     this.#window.sample({ base, delay: took - base, inFlight: onLink }, now)
     // A new link's first sample includes the queue that other links have built. So halve the shared
     // window, and let the link measure its true base.

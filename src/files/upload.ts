@@ -4,7 +4,7 @@ import type { Op, ZnodeClient } from '../client/api.ts'
 import { nonce, type Random } from '../recipes/context.ts'
 import { deleteEphemeral, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
-import type { CopyOptions, FileKeeper, FileRef, KeepOptions } from './api.ts'
+import type { CopyOptions, FileKeeper, FileRef, KeepOptions, StoredRef } from './api.ts'
 import { type FileContent, toBlob } from './content.ts'
 import { encodeRecord, FILES, recordPath, reservationPath } from './records.ts'
 
@@ -27,6 +27,8 @@ export class Upload {
   readonly holders: string[]
   /** True if a gateway (an always-on replica in Node) has a copy. */
   isLasting = false
+  /** See `StoredRef.mayCopyLater`. */
+  readonly mayCopyLater: boolean
   readonly #parts: UploadParts
   /**
    * COMPAT(0.3): True if the replica that stored the file runs release 0.3. That release tries to
@@ -34,9 +36,10 @@ export class Upload {
    */
   readonly #isCopied: boolean
 
-  private constructor(parts: UploadParts, ref: FileRef, holders: readonly string[], isCopied: boolean) {
+  private constructor(parts: UploadParts, { ref, holders, mayCopyLater }: StoredRef, isCopied: boolean) {
     this.#parts = parts
     this.ref = ref
+    this.mayCopyLater = mayCopyLater === true
     this.holders = [...holders]
     this.#isCopied = isCopied
   }
@@ -50,11 +53,12 @@ export class Upload {
     try {
       const isFirst = await reserve(client, id, options.signal)
       const accepted = files.read === undefined ? toBlob(content) : content
-      const { ref, holders } = await files.store(accepted, id, { ...options, isFirst })
+      const stored = await files.store(accepted, id, { ...options, isFirst })
+      const { ref } = stored
       // COMPAT(0.3): A replica of release 0.3 ignores `id` and reserves another id itself. The
       // reservation made above is then not needed. Remove when 0.3 is refused.
       if (ref.id !== id) await deleteEphemeral(client, reservationPath(id))
-      return new Upload(parts, ref, holders, ref.id !== id)
+      return new Upload(parts, stored, ref.id !== id)
     } catch (error) {
       // If this fails, the reservation ends with the session.
       deleteEphemeral(client, reservationPath(id)).catch(swallow())

@@ -82,6 +82,21 @@ class JobView<Out> {
     }
   }
 
+  /** Follows `onlyHere` of an ended job, which falls as its files are copied, until `stop` aborts. */
+  followCopies(job: Job<Out>, stop: AbortSignal, ms: number = STALL_MS / 2): void {
+    if (!this.#progress?.onlyHere) return
+    const look = async (): Promise<void> => {
+      // The hook notices by itself that a job was deleted.
+      const progress = stop.aborted ? null : await job.progress().catch(() => this.#progress)
+      if (stop.aborted) return
+      const hasChanged = progress?.onlyHere !== this.#progress?.onlyHere
+      this.#progress = keepEqual(this.#progress, progress)
+      if (hasChanged) this.#show({ progress: this.#progress })
+      this.followCopies(job, stop, hasChanged ? undefined : Math.min(2 * ms, 15 * STALL_MS))
+    }
+    setTimeout(look, ms)
+  }
+
   /** Settles when the job has ended. Results of an earlier call keep their identity. */
   async followResults(job: Job<Out>): Promise<void> {
     if (this.#hasAll && (await job.progress()).collected === 0) return
@@ -129,13 +144,16 @@ export function useJob<Out = unknown>(queue: string, id: string | null, options:
       // After a deletion or a gap, the id may name another job.
       const generation = deletions + changes.gaps
       const isSameJob = (): boolean => generation === deletions + changes.gaps
-      for (; !signal.aborted && isSameJob(); await changes.next()) {
+      while (!signal.aborted && isSameJob()) {
         const job = await find()
         // The hook waits for both, so that it shows the final progress before an error.
         const ends = job && (await Promise.allSettled([view.followProgress(job), results && view.followResults(job)]))
         const failure = ends?.find((end) => end.status === 'rejected')
         if (job === null || (failure && (await find()) === null)) show({ ...unknown, isPending: false })
         else if (isSameJob()) show({ isPending: false, error: failure ? asError(failure.reason) : null })
+        const changed = new AbortController()
+        if (job !== null) view.followCopies(job, AbortSignal.any([signal, changed.signal]))
+        await changes.next().finally(() => changed.abort())
       }
       if (deletions > 0) show({ results: unknown.results })
       deletions = 0

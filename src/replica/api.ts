@@ -125,6 +125,7 @@ export interface ReplicaListener {
       | 'Diverged'
       | 'SetAside'
       | 'BadPeer'
+      | 'DeviceFull'
       | 'StorageFailed'
       | 'UpdateNeeded'
       | 'Incompatible',

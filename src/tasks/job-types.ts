@@ -6,7 +6,7 @@ import type { AddOptions } from './task-types.ts'
 
 /** The options of {@link TaskQueue.map}. `retry`, `timeout` and `maxCrashes` apply to each item. */
 export interface MapOptions<Shared = unknown>
-  extends Pick<AddOptions, 'priority' | 'retry' | 'maxCrashes' | 'timeout' | 'requires' | 'group'> {
+  extends Pick<AddOptions, 'priority' | 'retry' | 'maxCrashes' | 'timeout' | 'requires' | 'group' | 'waitForCopy'> {
   /**
    * The job's id, with which any page can find it. If a job with this id exists, only its missing
    * inputs are added, and inputs that differ from its stored ones are refused with `NodeExists`.
@@ -94,6 +94,12 @@ export interface JobProgress extends BatchProgress {
   readonly inputs: 'adding' | 'stored' | 'incomplete'
   /** The devices and guests that have done items, the one with the most first. */
   readonly by: readonly DeviceProgress[]
+  /**
+   * The number of items whose input or result has a file that only this browser stores. Once the
+   * inputs are `stored` and this is 0, no item needs this device's files. It can still fall after
+   * `events()` has ended, which `progress()` shows.
+   */
+  readonly onlyHere: number
 }
 
 /** The result of {@link Job.report}. */
@@ -135,7 +141,8 @@ export interface Job<Out> extends AsyncIterable<JobResult<Out>> {
    */
   results(options?: ResultsOptions): AsyncGenerator<JobResult<Out>, void, undefined>
   /**
-   * Resolves with all results, in the order of the inputs.
+   * Resolves with all results, in the order of the inputs. Unlike the loop, it also waits for the
+   * second copies of their files, unless the job has `waitForCopy: false`.
    *
    * @throws `TaskFailedError` or {@link TaskCancelledError} as soon as an item ends without a
    * result. The other items continue.
@@ -158,6 +165,7 @@ export interface Job<Out> extends AsyncIterable<JobResult<Out>> {
   /**
    * Runs the failed items again, with all their retries, and resolves with their number. An item
    * that has failed with `UnreadableInput` stays failed, because its input was never stored.
+   * An item whose result no open browser has also runs again, if it has kept its input.
    */
   retry(): Promise<number>
   /**

@@ -112,10 +112,14 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
     return (await this.#opened(copied)).add(name, copiedInput, copied)
   }
 
-  async addAll(items: readonly TaskItem<M>[]): Promise<Batch<M[keyof M & string]['out']>> {
-    if (this.#queue !== null) return this.#queue.addAll(items)
+  async addAll(
+    items: readonly TaskItem<M>[],
+    options?: Pick<AddOptions, 'waitForCopy'>,
+  ): Promise<Batch<M[keyof M & string]['out']>> {
+    if (this.#queue !== null) return this.#queue.addAll(items, options)
     const copied = Array.isArray(items as unknown) ? items.map((item) => copyTask(item)) : items
-    return (await this.#opened()).addAll(copied)
+    const copiedOptions = copyOptions(options)
+    return (await this.#opened()).addAll(copied, copiedOptions)
   }
 
   async map<K extends keyof M & string>(

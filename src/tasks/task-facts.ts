@@ -6,9 +6,11 @@ import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
 import { callOf } from './records/call-order.ts'
 import { hasFilesLabel } from './records/capabilities.ts'
-import { entryOf } from './records/job-records.ts'
+import { lackedSpace } from './records/file-wait.ts'
+import { entryOf, isJobPart } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
+import { filesOf } from './values/file-part.ts'
 
 /**
  * The dispatcher's in-memory summary of a task's record, without the input and the output. All
@@ -30,6 +32,12 @@ export interface TaskFacts {
   readonly group: string
   /** Tasks with the same affinity go to the same worker if possible. `''` means none. */
   readonly affinity: string
+  /** The files of its input, or of `shared` for a job's head. Undefined if there are none. */
+  readonly files?: readonly { readonly id: string; readonly size: number }[] | undefined
+  /** The id of the job to which the item or batch belongs. */
+  readonly job?: string | undefined
+  /** True if its last worker had no space for its files. */
+  readonly lackedSpace?: boolean
   /** The browsers that store the task's files, the preferred one first. */
   readonly near?: readonly string[] | undefined
   /**
@@ -104,10 +112,14 @@ const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashe
 /** The longest time that a task waits for a worker that has its files, in milliseconds. */
 const NEAR_WAIT_MAX = 3000
 
+/** The total size of the input's files, in bytes. */
+export const fileBytesOf = ({ files = [] }: TaskFacts): number => files.reduce((sum, { size }) => sum + size, 0)
+
 const NONE: readonly UnfitWorker[] = []
 
 export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskFacts {
   const entry = entryOf(id, record)
+  const files = record.state === 'wait' || entry.kind === 'head' ? filesOf(record.value) : []
   // The fields are copied one by one, because spreading several objects is much slower, and this
   // runs for every change of a task.
   return {
@@ -122,7 +134,10 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     call: callOf(record.nonce),
     group: record.group,
     affinity: record.affinity,
-    near: record.near,
+    files: files.length > 0 ? files.map(({ id, size }) => ({ id, size })) : undefined,
+    job: isJobPart(entry) ? entry.range.job : undefined,
+    lackedSpace: lackedSpace(record),
+    near: files.length > 0 ? record.near : undefined,
     // Waiting for a worker that has the files pays off for about as long as copying them took.
     nearUntil: stat.ctime + Math.min(record.copyTime ?? 0, NEAR_WAIT_MAX),
     after: awaited(record),
@@ -153,6 +168,8 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
 export const doneFacts = (known: TaskFacts, { version, mzxid, mtime, dataLength: bytes }: RecordStat): TaskFacts => ({
   ...known,
   state: 'done',
+  files: undefined,
+  lackedSpace: false,
   after: [],
   uses: [],
   bytes,

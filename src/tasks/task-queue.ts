@@ -36,7 +36,14 @@ import { extrasOf } from './queue/extras.ts'
 import { FileSubmitter } from './queue/file-submitter.ts'
 import { GroupOrder } from './queue/group-order.ts'
 import { submitGuarded } from './queue/guarded-submit.ts'
-import { checkAddOptions, checkTemplateOptions, idOf, newRecord, SCHEDULED_TASK } from './queue/new-task.ts'
+import {
+  checkAddOptions,
+  checkTemplateOptions,
+  checkWaitForCopy,
+  idOf,
+  newRecord,
+  SCHEDULED_TASK,
+} from './queue/new-task.ts'
 import { QueueAdmin } from './queue/queue-admin.ts'
 import { checkQueueOptions, type Schemas } from './queue/queue-options.ts'
 import { putSchedule } from './queue/schedules.ts'
@@ -97,6 +104,8 @@ const WORKER: WrongNames<WorkerOptions> = {
   renewAfter: 'maxTasks maxTasksPerChild recycle',
   loadTimeout: 'startTimeout timeout',
 }
+
+const ADD_ALL: WrongNames<Pick<AddOptions, 'waitForCopy'>> = { waitForCopy: 'copies durable replicate' }
 
 const GUESTS: WrongNames<ServeGuestsOptions> = { ...SIGNAL, check: 'validate verify', resultBytesMax: 'maxBytes' }
 
@@ -185,7 +194,13 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     options: AddOptions = {},
   ): Promise<TaskHandle<M[K]['out']>> {
     this.#checkOpen()
-    const { record, value } = this.#draft(name, input, checkAddOptions(options), this.#valueLimit)
+    const { record, value } = this.#draft(
+      name,
+      input,
+      checkAddOptions(options),
+      this.#valueLimit,
+      this.#context.files?.browser,
+    )
     const id = options.id === undefined ? this.#nextId() : checkWord('id', options.id)
     const joinsSameId = checkOnDuplicate(options.onDuplicate) === 'join'
     const dedup = options.dedup === undefined ? null : checkDedup(options)
@@ -262,12 +277,13 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     input: unknown,
     options: AddOptions,
     limit: ValueLimit,
+    origin?: string,
   ): { readonly record: TaskRecord; readonly value: OutgoingValue } {
     this.#checkName(name)
     const value = toOutgoing('input', input, limit)
     const hasFiles = value.files.length > 0
     const callNonce = nonceOfCall(this.#series, this.#calls++)
-    const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options)
+    const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options, origin)
     // Require internal labels, so that the task is not assigned to a worker that cannot run it. A
     // task with files needs a worker with a file store. `isNew` means that the task uses a feature
     // that workers of release 0.3 lack: its input was too large and became a file, or it depends on
@@ -344,6 +360,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * The call is not atomic. It rejects with the first error of any task, as {@link TaskQueue.add}
    * would, and the other tasks may have been added.
    *
+   * @param options - The default for items that do not set `waitForCopy` themselves.
    * @throws `KeeperError` with `BadArguments` for a dependency cycle. Nothing is added then.
    *
    * @example
@@ -354,13 +371,18 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * console.log(await batch.result()) // [1, 4, 9]
    * ```
    */
-  async addAll(items: readonly TaskItem<M>[]): Promise<Batch<M[keyof M & string]['out']>> {
+  async addAll(
+    items: readonly TaskItem<M>[],
+    options: Pick<AddOptions, 'waitForCopy'> = {},
+  ): Promise<Batch<M[keyof M & string]['out']>> {
+    const waitForCopy = checkWaitForCopy(checkOptions(options, ADD_ALL))
     const dependencies = dependenciesOf(items)
     // Items with dependencies are added later, so copy them before the caller can change them.
     const tasks = items.map((item, i) => ((dependencies[i] ?? []).length === 0 ? item : copyTask(item)))
     const added: Promise<TaskHandle<M[keyof M & string]['out']>>[] = []
     const begin = (i: number): Promise<TaskHandle<M[keyof M & string]['out']>> => {
-      const { name, input, options } = tasks[i] as TaskItem<M>
+      const { name, input, options: own } = tasks[i] as TaskItem<M>
+      const options = waitForCopy ? own : { ...checkAddOptions(own ?? {}), waitForCopy: own?.waitForCopy ?? false }
       const first = dependencies[i] ?? []
       if (first.length === 0) return this.add(name, input, options)
       return Promise.all(first.map((one) => added[one])).then((handles) => {
@@ -411,7 +433,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     task: {
       readonly name: K
       readonly input: M[K]['in']
-      readonly options?: Omit<AddOptions, 'id' | 'runAt' | 'dedup' | 'after' | 'onDuplicate' | 'signal' | 'onProgress'>
+      readonly options?: Omit<
+        AddOptions,
+        'id' | 'runAt' | 'dedup' | 'after' | 'onDuplicate' | 'signal' | 'onProgress' | 'waitForCopy'
+      >
       readonly missed?: MissedTimes
       readonly overlap?: OverlapRule
     },

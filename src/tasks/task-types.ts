@@ -143,6 +143,14 @@ export interface AddOptions {
   readonly signal?: AbortSignal
   /** Reports the progress of storing the input's files, in bytes. */
   readonly onProgress?: (progress: FileProgress) => void
+  /**
+   * Whether `add`, a job's `added` and `result()` wait until a second browser has the files. With
+   * false, none of them waits, and neither does the task's start. The copies are still made in the
+   * background, and until then the files are lost if their only browser is.
+   *
+   * @defaultValue true
+   */
+  readonly waitForCopy?: boolean
 }
 
 /** Deduplication options. A new task is a duplicate if another task with its key has not ended. */

@@ -8,7 +8,8 @@ import { witnessRun } from './witness/witness-run.ts'
 /**
  * The ways to play a seed: a timed life with the smallest state machine; the same with journals
  * from the beginning; one with the product's server and clients; one with a member that lies; one
- * with a task queue; browsers that keep files of tasks; jobs; disks that are restored from backups;
+ * with a task queue; browsers that keep files of tasks; jobs; unequal devices;
+ * disks that are restored from backups;
  * people who open and close pages; a signaling server with the only vote; a change of the secret;
  * and an untimed walk.
  */
@@ -21,6 +22,7 @@ export const HARNESSES = [
   'pool',
   'files',
   'jobs',
+  'devices',
   'restored',
   'visits',
   'witness',
@@ -45,8 +47,8 @@ export interface Outcome {
 
 export async function play(harness: Harness, seed: number): Promise<Outcome> {
   if (harness === 'walk') return { ...walkOnce(seed), virtualMs: 0 }
-  if (harness === 'files' || harness === 'jobs') {
-    const { failure, virtualMs, marks } = await (harness === 'files' ? runWithFiles : runWithJobs)(seed)
+  if (isTaskHarness(harness)) {
+    const { failure, virtualMs, marks } = await TASK_RUNS[harness](seed)
     return { seed, failure, virtualMs, steps: virtualMs / 250, committed: 0, marks: new Map(Object.entries(marks)) }
   }
   if (harness === 'restored') {
@@ -69,9 +71,13 @@ export async function play(harness: Harness, seed: number): Promise<Outcome> {
  * Imported only when needed: mutants of the core are played in a copy of the sources that lacks the
  * parts of the unit tests on which this depends.
  */
-export const runWithFiles = async (seed: number) => new (await import('./files/run.ts')).FilesRun(seed).live()
+export const TASK_RUNS = {
+  files: async (seed: number) => new (await import('./files/run.ts')).FilesRun(seed).live(),
+  jobs: async (seed: number) => new (await import('./jobs/run.ts')).JobsRun(seed).live(),
+  devices: async (seed: number) => (await import('./devices/run.ts')).runDevices(seed),
+}
 
-export const runWithJobs = async (seed: number) => new (await import('./jobs/run.ts')).JobsRun(seed).live()
+export const isTaskHarness = (harness: Harness): harness is keyof typeof TASK_RUNS => harness in TASK_RUNS
 
 /** The command that plays this seed again. */
 export const again = (harness: Harness, seed: number): string =>

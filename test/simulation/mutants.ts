@@ -1,3 +1,4 @@
+import { DEVICE_MUTANTS } from './devices/device-mutants.ts'
 import { EARLY_COMMIT_MUTANTS } from './early-commit-mutants.ts'
 import { ELECTION_MUTANTS } from './election-mutants.ts'
 import { FILES_MUTANTS } from './files/files-mutants.ts'
@@ -41,6 +42,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ACCESS_MUTANTS,
   ...FILES_MUTANTS,
   ...JOB_MUTANTS,
+  ...DEVICE_MUTANTS,
   ...SAFETY_MUTANTS,
   ...QUIET_MUTANTS,
   ...LATE_LEADER_MUTANTS,

@@ -13,6 +13,7 @@ const PORTION: Record<Harness, number> = {
   pool: 20,
   files: 5,
   jobs: 5,
+  devices: 5,
   restored: 20,
   visits: 20,
   witness: 20,

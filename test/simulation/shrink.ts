@@ -1,4 +1,4 @@
-import { type Harness, runWithFiles, runWithJobs } from './harness.ts'
+import { type Harness, isTaskHarness, TASK_RUNS } from './harness.ts'
 import { RestoredRun } from './restored/run.ts'
 import { live } from './run.ts'
 import type { Shape } from './shape.ts'
@@ -30,8 +30,8 @@ export async function playPart(harness: Harness, seed: number, part: Part): Prom
     const { failure, trail, actions } = walkOnce(seed, only)
     return { failure, lines: trail, faults: actions.map(String), shape: null }
   }
-  if (harness === 'files' || harness === 'jobs') {
-    const { failure, marks } = await (harness === 'files' ? runWithFiles : runWithJobs)(seed)
+  if (isTaskHarness(harness)) {
+    const { failure, marks } = await TASK_RUNS[harness](seed)
     return { failure, lines: [JSON.stringify(marks)], faults: [], shape: null }
   }
   if (harness === 'restored') {

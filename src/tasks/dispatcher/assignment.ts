@@ -3,6 +3,7 @@
 // *demand* is the set of waiting tasks that can go to the same workers. A *slot* is a worker's
 // capacity for one task, and TaskFacts is the in-memory summary of a task's record.
 import type { TaskFacts } from '../task-facts.ts'
+import type { AbsentFiles } from './absent-files.ts'
 import { canDo, chooseWorker, distanceOf, type WorkerLoad } from './choose-worker.ts'
 import type { Forecast, Timeline } from './forecast.ts'
 import { Heap } from './heap.ts'
@@ -32,6 +33,7 @@ export interface Assign {
 export interface AssignParts {
   readonly tasks: TaskIndex
   readonly workers: WorkerIndex
+  readonly absent: AbsentFiles
   /** Predicts when each busy worker will have a free slot. It has one Timeline per worker. */
   readonly forecast: Forecast
   /** Keeps the last waiting tasks away from slow workers, if faster ones would finish sooner. */
@@ -90,10 +92,10 @@ const hasFiles = (worker: WorkerLoad, { near }: TaskFacts): boolean => distanceO
  * transfer the files to another worker. Assigning the task to that other worker would cost a
  * transfer, and would keep it from the tasks whose files it does have.
  */
-function waitsForHolder({ workers, now, wakeAt }: AssignParts, task: TaskFacts, demand: DemandQueue): boolean {
+function waitsForHolder({ workers, tail, now, wakeAt }: AssignParts, task: TaskFacts, demand: DemandQueue): boolean {
   if (wakeAt === null || now >= task.nearUntil) return false
   for (const worker of workers.all()) {
-    if (!hasFiles(worker, task) || !canDo(worker, demand)) continue
+    if (!hasFiles(worker, task) || !canDo(worker, demand) || tail.isSlow(worker, task)) continue
     wakeAt(task.nearUntil)
     return true
   }
@@ -107,7 +109,7 @@ export function assignToFree(parts: AssignParts): readonly Assign[] {
     const { affinity, near } = task
     // `failedAt` is not a time, but the id of the worker on which the last attempt failed.
     const avoid = now < task.due + AVOID_FOR ? task.failedAt : ''
-    const isSlow = (one: WorkerLoad): boolean => affinity === '' && avoid === '' && tail.isTooSlow(one, demand)
+    const isSlow = (one: WorkerLoad): boolean => affinity === '' && avoid === '' && tail.isTooSlow(one, task)
     const isBusy = (one: WorkerLoad): boolean => one.used + (speculating.get(one.wid) ?? 0) >= one.slots || isSlow(one)
     const chooseWithout = (skips: (one: WorkerLoad) => boolean): WorkerLoad | null =>
       chooseWorker(workers.all(), demand, { affinity, near, avoid, now, skips }, workers.open())
@@ -142,7 +144,7 @@ export function prefetch(parts: AssignParts): readonly Assign[] {
       // workers, and workers whose last run of this handler failed (`row` counts consecutive
       // failures).
       if (!task.mayPrefetch) reserved.add(line)
-      else if (!worker.failures.get(demand.name)?.row && !tail.isTooSlow(worker, demand)) {
+      else if (!worker.failures.get(demand.name)?.row && !tail.isTooSlow(worker, task)) {
         if (task.near === undefined || hasFiles(worker, task)) return line.wid
         first ??= line.wid
       }
@@ -157,7 +159,10 @@ export function prefetch(parts: AssignParts): readonly Assign[] {
  * tasks go by priority and then by age. A task that finds no worker blocks only the tasks with the
  * same demand.
  */
-function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, hasRoom, choose }: Strategy): Assign[] {
+function assignBatch(
+  { tasks, workers, absent, onAssign }: AssignParts,
+  { isPrefetched, hasRoom, choose }: Strategy,
+): Assign[] {
   const assigns: Assign[] = []
   const { ready } = tasks
   if (!hasRoom() || !ready.isOpen) return assigns
@@ -177,6 +182,10 @@ function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, 
       // The demand's first task has changed, because that task's group has meanwhile used its turn
       // for another demand, or has reached a limit. Requeue the demand, because another demand may
       // now come first.
+      addCandidate(demand)
+      continue
+    }
+    if (absent.setsAside(task)) {
       addCandidate(demand)
       continue
     }

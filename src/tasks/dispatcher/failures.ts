@@ -16,6 +16,8 @@ const SHARE_MIN = 0.05
  */
 const REST = 1000
 const REST_MAX = 300_000
+/** The first rest of a worker without space, in milliseconds. Its unused files are gone by then. */
+const REST_WHEN_FULL = 10_000
 
 /**
  * A circuit breaker for one task name on one worker, created at the first failure.
@@ -51,6 +53,12 @@ export class Failures {
     const usual = Math.max(SHARE_MIN, shares.reduce((sum, share) => sum + share, 0) / Math.max(1, shares.length))
     // `usual ** row` is the probability of this many consecutive failures on a healthy worker.
     if (usual ** this.row * UNLIKELY < 1) this.restsUntil = now + backoff(REST, this.#rests++, REST_MAX)
+  }
+
+  /** Starts a rest immediately, because the worker has no space, which is no fault of the task. */
+  lackedSpace(now: number): void {
+    this.row++
+    if (this.restsUntil <= now) this.restsUntil = now + backoff(REST_WHEN_FULL, this.#rests++, REST_MAX)
   }
 
   /** Records successful attempts, which end any rest. */

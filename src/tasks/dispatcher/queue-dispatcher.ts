@@ -244,7 +244,7 @@ export class QueueDispatcher {
     this.#depose = false
     this.#failure = null
     this.#clockAhead = clockOffset(this.#context)
-    const state = new DispatcherState(this.#keep, this.#context.nodeAt !== undefined)
+    const state = new DispatcherState(this.#keep, this.#context.nodeAt !== undefined, this.#context.nodeAt)
     const term = new Term(this.#context, this.#paths, number, state, this.#fail)
     await term.load()
     return term

@@ -7,10 +7,14 @@
 // - A *speculative* run duplicates a late run on an idle worker. The first result wins.
 // - An *ending* is the dispatcher ending a task or attempt itself: after a timeout, an expiry, a
 //   failed dependency, or its replacement by a newer task with the same deduplication key.
+
+import type { DispatcherContext } from '../queue-context.ts'
 import { type Speculation, sameLease, type TaskLease } from '../queue-paths.ts'
 import { COLLECT_AFTER, limitsStarts, type QueueConfig } from '../records/queue-config.ts'
 import type { WorkerRecord } from '../records/worker-record.ts'
 import type { TaskFacts } from '../task-facts.ts'
+import { fileBytesOf } from '../task-facts.ts'
+import { AbsentFiles } from './absent-files.ts'
 import { type Assign, assignToFree, prefetch } from './assignment.ts'
 import { Deadlines, type Ending } from './deadlines.ts'
 import { Forecast } from './forecast.ts'
@@ -135,6 +139,7 @@ export class DispatcherState {
   /** Tracks prefetched leases, and predicts when each busy worker will have a free slot. */
   readonly #forecast = new Forecast()
   readonly speculations: Speculations = new Speculations(this.#tasks, this.#workers, this.#forecast)
+  readonly #absent: AbsentFiles
   readonly #plansAhead: boolean
   /** When to reconsider a worker that was skipped because it is slow or lacks a task's files. */
   #reconsiderAt = Number.POSITIVE_INFINITY
@@ -164,9 +169,11 @@ export class DispatcherState {
   /**
    * `keep` is the number of ended tasks to keep unless the queue's configuration sets it; null
    * means the latest 1000 plus the recent ones. `plansAhead` enables prefetching and speculation,
-   * which need the low-latency changes that only the leader's process gets.
+   * which need the low-latency changes that only the leader's process gets. `nodeAt` looks up the
+   * holders of files in its tree.
    */
-  constructor(keep: number | null, plansAhead = false) {
+  constructor(keep: number | null, plansAhead = false, nodeAt?: DispatcherContext['nodeAt']) {
+    this.#absent = new AbsentFiles(this.#tasks, this.#workers, nodeAt)
     this.#keep = keep
     this.#plansAhead = plansAhead
   }
@@ -176,6 +183,7 @@ export class DispatcherState {
     this.#now = Math.max(this.#now, now)
     this.#tasks.promote(this.#now)
     this.#forecast.tick(this.#now)
+    this.#absent.review(this.#now)
   }
 
   /** Returns what is known about a task, or null for an unknown task. */
@@ -263,7 +271,8 @@ export class DispatcherState {
     const before = this.#tasks.get(facts.id)
     // A batch that is done may have any number of successes, followed by one failure.
     const successes = facts.state === 'done' ? (facts.batchResults ?? 1) : 0
-    if (successes > 0) this.#workers.succeeded(run.wid, facts.name, run.took, successes)
+    if (successes > 0) this.#workers.succeeded(run.wid, facts.name, run.took, successes, fileBytesOf(before ?? facts))
+    if (facts.lackedSpace) this.#workers.lackedSpace(run.wid, facts.name, this.#now)
     if (before !== null && (facts.fails > before.fails || (successes === 0 && isUnfitFor(facts, run.wid)))) {
       this.#workers.failed(run.wid, facts.name, this.#now)
     }
@@ -509,6 +518,7 @@ export class DispatcherState {
       workers,
       forecast,
       tail,
+      absent: this.#absent,
       speculating: this.speculations.byWorker(),
       now,
       onAssign: this.#onAssign,

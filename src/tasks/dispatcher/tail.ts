@@ -1,4 +1,6 @@
-import { canDo, type Demand, type WorkerLoad } from './choose-worker.ts'
+import { isGuest } from '../records/unfit.ts'
+import { fileBytesOf, type TaskFacts } from '../task-facts.ts'
+import { canDo, type WorkerLoad } from './choose-worker.ts'
 import type { Forecast } from './forecast.ts'
 import type { WorkerIndex } from './worker-index.ts'
 
@@ -8,6 +10,10 @@ import type { WorkerIndex } from './worker-index.ts'
 const SLOW_FACTOR = 2
 /** Differences of fewer milliseconds than this are noise. */
 const SLACK = 100
+/** The transfer of a file of up to so many bytes is mostly latency. */
+const SMALL_FILE: number = 128 * 1024
+/** A task waits for a faster worker's overdue run for this share of what the slow worker would need. */
+const PATIENCE = 0.2
 
 /**
  * Avoids stragglers: keeps the *tail*, the last waiting tasks of a queue, away from a slow worker
@@ -39,16 +45,23 @@ export class TailRule {
     this.#now = now
   }
 
-  /**
-   * True if faster workers will finish all waiting tasks before this worker would finish one.
-   * `demand` is the handler and labels that the task needs. Workers with overdue runs are ignored,
-   * so a task never waits long for a faster worker.
-   */
-  isTooSlow(worker: WorkerLoad, demand: Demand): boolean {
-    const { meanRate } = this.#forecast
-    const duration = this.#forecast.lineOf(worker.wid)?.record.pace?.duration ?? 0
+  /** True if the worker needs much longer for the task than the pool's mean. */
+  isSlow({ wid }: WorkerLoad, task: TaskFacts): boolean {
+    const duration = this.#timeFor(wid, task)
     // `meanRate` is 1 / duration averaged over all workers, so the product is this one's slowdown.
-    if (duration <= SLACK || duration * meanRate <= SLOW_FACTOR) return false
+    // The mean includes this worker, which may be one of only two.
+    return duration > SLACK && duration * this.#forecast.meanRate > (1 + SLOW_FACTOR) / 2
+  }
+
+  /**
+   * True if faster workers will finish all waiting tasks before this worker would return this one.
+   * Workers with overdue runs are ignored, so a task never waits long for a faster worker.
+   */
+  isTooSlow(worker: WorkerLoad, task: TaskFacts): boolean {
+    if (!this.isSlow(worker, task)) return false
+    const duration = this.#timeFor(worker.wid, task)
+    // A guest offers extra slots for tasks that wait there, so this one may come after those.
+    const returnedIn = isGuest(worker) ? duration * (1 + worker.used) : duration
     // These accumulate over the faster workers: `rate` is their total tasks per millisecond,
     // `latency` their longest time for one task, and `until` the earliest time at which a run of
     // theirs is overdue.
@@ -58,21 +71,41 @@ export class TailRule {
     for (const other of this.#workers.all()) {
       const line = this.#forecast.lineOf(other.wid)
       const pace = line?.record.pace
-      if (line === undefined || pace === undefined || pace.duration * SLOW_FACTOR > duration) continue
+      const own = this.#timeFor(other.wid, task)
+      if (line === undefined || pace === undefined || own * SLOW_FACTOR > duration) continue
       // Skip workers whose last run of this handler failed (`row` counts consecutive failures).
-      if (!canDo(other, demand) || (other.failures.get(demand.name)?.row ?? 0) > 0) continue
+      if (!canDo(other, task) || (other.failures.get(task.name)?.row ?? 0) > 0) continue
       const [oldest] = line.runs.values()
-      const overdueAt = (oldest?.startsAt ?? this.#now) + SLOW_FACTOR * pace.duration + SLACK
+      const overdueAt = (oldest?.startsAt ?? this.#now) + Math.max(SLOW_FACTOR * own + SLACK, PATIENCE * duration)
       if (overdueAt <= this.#now) continue
-      rate += other.slots / pace.duration
-      latency = Math.max(latency, pace.duration + pace.lag)
+      rate += other.slots / own
+      latency = Math.max(latency, own + pace.lag)
       until = Math.min(until, overdueAt)
       // The latency counts twice: a task first waits for a run in progress, and then runs itself.
-      if (this.#waiting / rate + 2 * latency + SLACK < duration) {
+      if (this.#waiting / rate + 2 * latency + SLACK < returnedIn) {
         this.nextAt = Math.min(this.nextAt, until)
         return true
       }
     }
     return false
+  }
+
+  /**
+   * Estimates how long a worker needs for the task, including the transfers of input and result, as
+   * the median over its latest runs. What a run took beyond the pool's mean is put down to the
+   * worker's line, so it grows with the input.
+   */
+  #timeFor(wid: string, task: TaskFacts): number {
+    const line = this.#forecast.lineOf(wid)
+    const pace = line?.record.pace
+    // A new worker needs at least as long as its first run has taken so far.
+    if (pace === undefined) return this.#now - (line?.runs.values().next().value?.startsAt ?? this.#now)
+    const size = fileBytesOf(task)
+    const times = (this.#workers.get(wid)?.turnarounds.get(task.name) ?? []).map(({ took, bytes }) => {
+      const time = took - pace.lag
+      const transfer = Math.max(0, time - 1 / this.#forecast.meanRate)
+      return time + transfer * Math.max(0, size / Math.max(bytes, SMALL_FILE) - 1)
+    })
+    return Math.max(pace.duration, times.sort((a, b) => a - b)[(times.length - 1) >> 1] ?? 0)
   }
 }

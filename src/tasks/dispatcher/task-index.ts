@@ -10,10 +10,10 @@ import { ReadyTasks } from './ready-tasks.ts'
  * The state of a task as the dispatcher sees it. A `waiting` task needs only a worker, a `delayed`
  * one waits for its start time, and a `blocked` one for its dependencies. A `running` task has a
  * *lease*, the znode that assigns it to a worker. An `unknown` task's record (the data of its
- * znode) must be read first. The record does not distinguish these five stages: its state
- * (`facts.state`) is `wait` until the task has ended.
+ * znode) must be read first. A task is `aside` while its files are on absent devices. The record
+ * does not distinguish these stages: its state is `wait` until the task has ended.
  */
-type TaskStage = 'waiting' | 'delayed' | 'blocked' | 'running' | 'unknown' | 'done' | 'failed' | 'cancelled'
+type TaskStage = 'waiting' | 'aside' | 'delayed' | 'blocked' | 'running' | 'unknown' | 'done' | 'failed' | 'cancelled'
 
 interface Task {
   facts: TaskFacts
@@ -21,7 +21,7 @@ interface Task {
   /** Incremented with each stage change, which marks the task's older heap entries as stale. */
   stamp: number
   /**
-   * True if the task has run before, and waits for its next attempt. If its group is *ordered*
+   * True if the task has had its turn, and waits for its next one. If its group is *ordered*
    * (runs its tasks strictly one after another), no other task of the group may start meanwhile.
    */
   isBetween: boolean
@@ -64,6 +64,8 @@ const COLLECTED_MIN = 2048
 export class TaskIndex {
   /** The `waiting` tasks, in the order in which they should start. */
   readonly ready = new ReadyTasks()
+  /** The tasks in the stage `aside`. */
+  readonly aside = new Set<TaskFacts>()
   readonly #tasks = new Map<string, Task>()
   readonly #dependencies = new Dependencies()
   readonly #delayed = new Heap<Entry>((a, b) => a.facts.due < b.facts.due)
@@ -81,6 +83,7 @@ export class TaskIndex {
   readonly #collected = new Recent<string, RecordState>(COLLECTED_MIN)
   readonly #count: Record<TaskStage, number> = {
     waiting: 0,
+    aside: 0,
     delayed: 0,
     blocked: 0,
     running: 0,
@@ -180,6 +183,12 @@ export class TaskIndex {
     if (task !== undefined && task.facts.state === 'wait') this.#setStage(task, 'unknown')
   }
 
+  /** Takes a waiting task out of the ready ones, until `setLeased` or `put` places it again. */
+  setAside(id: string): void {
+    const task = this.#tasks.get(id)
+    if (task !== undefined) this.#setStage(task, 'aside')
+  }
+
   hasEnded(id: string): boolean {
     const task = this.#tasks.get(id)
     return task !== undefined && task.facts.state !== 'wait'
@@ -189,7 +198,10 @@ export class TaskIndex {
   #setStage(task: Task, stage: TaskStage): void {
     const { facts } = task
     const hasBegun = facts.state === 'wait' && (facts.attempt > 0 || task.stage === 'running')
-    const isBetween = hasBegun && (stage === 'unknown' || stage === 'delayed' || stage === 'waiting')
+    const isBetween =
+      stage === 'aside' || (hasBegun && (stage === 'unknown' || stage === 'delayed' || stage === 'waiting'))
+    if (task.stage === 'aside') this.aside.delete(facts)
+    if (stage === 'aside') this.aside.add(facts)
     // This must precede `stopped`, which could otherwise let the next task of an ordered group
     // start.
     if (isBetween && !task.isBetween) this.ready.changeBetween(facts.group, 1)
@@ -313,9 +325,9 @@ export class TaskIndex {
     return this.#count.waiting
   }
 
-  counts(): Record<Exclude<TaskStage, 'unknown'>, number> {
-    const { unknown, ...known } = this.#count
-    return { ...known, waiting: known.waiting + unknown }
+  counts(): Record<Exclude<TaskStage, 'unknown' | 'aside'>, number> {
+    const { unknown, aside, ...known } = this.#count
+    return { ...known, waiting: known.waiting + unknown + aside }
   }
 }
 

@@ -2,7 +2,18 @@ import type { WorkerRecord } from '../records/worker-record.ts'
 import type { WorkerLoad } from './choose-worker.ts'
 import { Failures } from './failures.ts'
 
+/** A successful run: the milliseconds from its start to its result, and the bytes of its input's files. */
+interface Turnaround {
+  readonly took: number
+  readonly bytes: number
+}
+
+/** How many runs are remembered for each worker and task name. */
+const TURNAROUNDS = 3
+
 interface Worker extends WorkerLoad {
+  /** The latest successful runs by task name. */
+  readonly turnarounds: Map<string, Turnaround[]>
   /** How many tasks it can run at a time; 0 while it is unresponsive. */
   slots: number
   /** The number of slots that its znode offers. */
@@ -104,6 +115,7 @@ export class WorkerIndex {
       edition: record.edition ?? 0,
       browser: record.browser,
       failures: known?.failures ?? new Map(),
+      turnarounds: known?.turnarounds ?? new Map(),
       version,
       used,
       served: known?.served ?? 0,
@@ -171,19 +183,26 @@ export class WorkerIndex {
     for (const other of this.#workers.values()) {
       if (other !== worker && other.names.has(name)) elsewhere.push(other.failures.get(name))
     }
-    const failures = worker.failures.get(name) ?? new Failures()
-    worker.failures.set(name, failures)
-    failures.add(elsewhere, now)
+    failuresOf(worker, name).add(elsewhere, now)
+  }
+
+  /** Records that the worker's browser had no space for the files of a task called `name`. */
+  lackedSpace(wid: string, name: string, now: number): void {
+    const worker = this.#workers.get(wid)
+    if (worker !== undefined) failuresOf(worker, name).lackedSpace(now)
   }
 
   /**
    * Records a successful run of a task called `name` that took `duration` milliseconds. It ends the
    * worker's series of failures, and updates its speed relative to the mean for that name.
    */
-  succeeded(wid: string, name: string, duration: number, items = 1): void {
+  succeeded(wid: string, name: string, duration: number, items = 1, bytes = 0): void {
     const worker = this.#workers.get(wid)
     if (worker === undefined) return
     worker.failures.get(name)?.end(items)
+    const runs = worker.turnarounds.get(name) ?? []
+    if (runs.push({ took: duration, bytes }) > TURNAROUNDS) runs.shift()
+    worker.turnarounds.set(name, runs)
     const took = duration + NOISE
     const mean = this.#means.get(name) ?? took
     this.#means.set(name, mean * 0.95 + took * 0.05)
@@ -200,3 +219,9 @@ export class WorkerIndex {
 }
 
 const freeOf = (worker: Worker): number => Math.max(0, worker.slots - worker.used)
+
+function failuresOf(worker: Worker, name: string): Failures {
+  const failures = worker.failures.get(name) ?? new Failures()
+  worker.failures.set(name, failures)
+  return failures
+}

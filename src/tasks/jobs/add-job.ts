@@ -9,19 +9,23 @@ import { dataOrNull } from '../../recipes/nodes.ts'
 import type { Job } from '../job-types.ts'
 import { registerAdding } from '../queue/adding-jobs.ts'
 import type { QueueContext } from '../queue-context.ts'
+import { waitsForCopy } from '../records/copy-terms.ts'
 import { writerPath } from '../records/job-records.ts'
+import { InputCopies } from './input-copies.ts'
 import { StoredJob } from './job.ts'
 import { finishEnding } from './job-ending.ts'
 import { type JobKey, readHead } from './job-nodes.ts'
 import { JobTracker } from './job-tracker.ts'
-import { JobWriter, type WriterParts, write } from './job-writer.ts'
+import { JobWriter, type QueueParts, type WriterParts, write } from './job-writer.ts'
 import type { NewJob } from './start-job.ts'
 import { WriterLock } from './writer-lock.ts'
 
 /** Resolves when the job's head is stored, and continues to add its inputs in the background. */
-export async function addJob<Out>(parts: WriterParts, name: string, plan: NewJob): Promise<Job<Out>> {
-  const { context, paths } = parts
+export async function addJob<Out>(queue: QueueParts, name: string, plan: NewJob): Promise<Job<Out>> {
+  const { context, paths } = queue
   const { id, signal } = plan
+  const copies = new InputCopies(context)
+  const parts = { ...queue, copies }
   const lockIn = (session: QueueContext): WriterLock =>
     new WriterLock(session, writerPath(paths.name, id), plan.inputs.size !== null)
   const open = async (session: QueueContext): Promise<[JobKey, WriterLock]> => {
@@ -34,20 +38,31 @@ export async function addJob<Out>(parts: WriterParts, name: string, plan: NewJob
     }
   }
   const [key, firstLock] = await acrossSessions(context, open, signal)
-  const add = async (session: QueueContext): Promise<void> => {
+  // If `added` must wait for copies, this resolves with the node that shows that to other pages.
+  const add = async (session: QueueContext): Promise<WriterLock | null> => {
     const lock = session.client === firstLock.client ? firstLock : lockIn(session)
     try {
       if (!(await lock.tryAcquire(signal))) plan.inputs.phase = 'standby'
       await lock.acquire(signal)
       plan.inputs.phase = 'adding'
       await new JobWriter({ ...parts, context: session }, key, plan).run()
+      if (!waitsForCopy(plan.head) || !(await copies.arePending())) return null
+      const copying = new WriterLock(session, lock.path, false)
+      await copying.standBy()
+      return copying
     } finally {
       await lock.release()
     }
   }
-  const added = acrossSessions(context, add, signal).finally(() => plan.inputs.close())
-  registerAdding(context, { queue: paths.name, id, inputs: plan.inputs, ended: added.catch(swallow()) })
-  return new StoredJob(context, paths, key, name, added)
+  const written = acrossSessions(context, add, signal).finally(() => plan.inputs.close())
+  const added = written.then(async (copying) => {
+    if (copying !== null)
+      await copies.untilMade(new JobTracker(context, paths, key), signal).finally(() => copying.release())
+  })
+  // The application need not await `added`.
+  added.catch(swallow())
+  registerAdding(context, { queue: paths.name, id, inputs: plan.inputs, ended: written.catch(swallow()) })
+  return new StoredJob(context, paths, key, name, { written, added })
 }
 
 /**

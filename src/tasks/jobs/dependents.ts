@@ -36,7 +36,7 @@ export function resultsOfAfter(
     const options = { signal: AbortSignal.any([signal]) }
     const results: unknown[] = []
     try {
-      if (job === null) return await new QueuedTask(queue, paths, id).result(options)
+      if (job === null) return await new QueuedTask(queue, paths, id, false).result(options)
       for await (const { index, value } of job.results(options)) results[index] = value
       return results
     } catch (error) {

@@ -3,6 +3,8 @@ import { QueueFacts, reportOf } from '../queue/task-report.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths } from '../queue-paths.ts'
 import { readRecord } from '../records/task-record.ts'
+import { unreachableFile } from '../values/file-holders.ts'
+import { missingFileMessage } from '../values/files.ts'
 import type { JobTracker } from './job-tracker.ts'
 
 /** Explains a job's state by its first item that has a worker, or else by its first open item. */
@@ -27,5 +29,15 @@ export async function reasonOf(
   if (open.length > 0) return 'its items are running'
   if (inputs === 'adding') return 'waits for more inputs to be stored'
   if (inputs === 'incomplete') return 'no page is adding its missing inputs: call map again with the same id and inputs'
+  const completed = [...tasks.values()].filter(({ record }) => record.state === 'done')
+  const missing = await unreachableFile(
+    context,
+    completed.flatMap(({ files }) => files),
+  )
+  const owner = missing && completed.find(({ files }) => files.includes(missing))
+  if (missing && owner) {
+    const remedy = owner.canRerun ? '; retry() runs the item again' : ''
+    return `item ${owner.range.first} is done, but ${missingFileMessage(missing)}${remedy}`
+  }
   return done === total ? 'done' : `ended, and ${total - done} of its items have no result`
 }

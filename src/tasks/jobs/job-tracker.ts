@@ -1,5 +1,6 @@
 import { abortError } from '../../client/abort.ts'
 import type { ZnodeClient } from '../../client/api.ts'
+import { FILES } from '../../files/records.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { type NodeData, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
@@ -10,12 +11,18 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { doneByOf, entryOf, isJobPart, type JobPart, type JobState } from '../records/job-records.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
+import { type FilePart, filesOf } from '../values/file-part.ts'
 import { NO_VALUE } from '../values/value.ts'
 import { type JobKey, liveHead, taskIds } from './job-nodes.ts'
+import { OnlyHere } from './only-here.ts'
 
 export type JobTask = JobPart & {
   readonly id: string
   readonly record: TaskRecord
+  /** The files of its input, or of its result if it is done. */
+  readonly files: readonly FilePart[]
+  /** True if it is done, and has kept its input. */
+  readonly canRerun: boolean
 }
 
 /**
@@ -41,6 +48,8 @@ export class JobTracker {
   /** The items that are done, by the id and the name of the device that has done them. */
   readonly #devices = new Map<string, DeviceProgress>()
   #isAdding = true
+  #sharedFiles: readonly FilePart[] = []
+  #onlyHere: OnlyHere | null = null
 
   /**
    * `onEnd` is called for each task that is found to have ended. Unlike the records in `tasks`, the
@@ -51,6 +60,13 @@ export class JobTracker {
     this.#paths = paths
     this.#key = key
     this.#onEnd = onEnd
+  }
+
+  /** Makes the tracker count `onlyHere`, which costs a read for each file. Call it first. */
+  withOnlyHere(): this {
+    const browser = this.#context.files?.browser
+    if (browser !== undefined) this.#onlyHere = new OnlyHere(browser)
+    return this
   }
 
   get progress(): JobProgress {
@@ -71,6 +87,7 @@ export class JobTracker {
       collected,
       inputs,
       by,
+      onlyHere: this.#onlyHere?.items ?? 0,
     }
   }
 
@@ -86,9 +103,10 @@ export class JobTracker {
     // The page that adds the inputs deletes the writer node after its last write. So if that node
     // is already gone here, the reads below see all inputs.
     const isWritten = await hasWriter(this.#context, client, this.#paths, this.#key.job)
-    const { head, version } = await liveHead(client, this.#paths, this.#key)
+    const { head, version, record } = await liveHead(client, this.#paths, this.#key)
     this.head = head
     this.headVersion = version
+    this.#sharedFiles = filesOf(record.value)
     this.#isAdding = isWritten && head.total === null
     const open = [...this.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
     const unknown = async (): Promise<string[]> =>
@@ -97,6 +115,7 @@ export class JobTracker {
     // list the ids again.
     let hasSplit = await this.#readTasks(client, [...open, ...(await unknown())])
     while (hasSplit) hasSplit = await this.#readTasks(client, await unknown())
+    await this.#onlyHere?.read(client, 'all')
     return this
   }
 
@@ -128,19 +147,21 @@ export class JobTracker {
     }
     signal.addEventListener('abort', () => news.wake())
     try {
-      const notices = await untilAnswered(
-        client,
-        () => client.watch(this.#paths.tasks, { recursive: true, signal }),
-        signal,
-      )
-      const listen = async (): Promise<void> => {
-        for await (const { type, path } of notices) {
-          const id = path.slice(path.lastIndexOf('/') + 1)
-          if (type === 'resync' || id === job) readAll()
-          else if (id.startsWith(prefix) && changed.add(id)) news.wake()
+      const watch = async (root: string, onNode: (id: string) => void): Promise<void> => {
+        const notices = await untilAnswered(client, () => client.watch(root, { recursive: true, signal }), signal)
+        const listen = async (): Promise<void> => {
+          for await (const { type, path } of notices) {
+            if (type === 'resync') readAll()
+            else onNode(path.slice(path.lastIndexOf('/') + 1))
+          }
         }
+        listen().catch(fail)
       }
-      listen().catch(fail)
+      if (this.#onlyHere !== null) await watch(FILES, (id) => this.#onlyHere?.changed(id) && news.wake())
+      await watch(this.#paths.tasks, (id) => {
+        if (id === job) readAll()
+        else if (id.startsWith(prefix) && changed.add(id)) news.wake()
+      })
       let writerWatch: Promise<void> | null = null
       const onNoWriter = (): void => {
         writerWatch = null
@@ -152,6 +173,7 @@ export class JobTracker {
         const ids = [...changed]
         changed.clear()
         await this.#readTasks(client, ids)
+        await this.#onlyHere?.read(client, 'changed')
         // Confirm an apparent end with a full read, because a split may have added tasks.
         if (mustReadAll || this.hasEnded) {
           mustReadAll = false
@@ -188,13 +210,18 @@ export class JobTracker {
       const record = readRecord(node?.data ?? null)
       if (known !== undefined) this.#count(known.record, -known.owned)
       this.tasks.delete(id)
+      this.#onlyHere?.set(id, 0, [])
       if (record === null) return
       const part = entryOf(id, record)
       if (!isJobPart(part)) return
-      this.tasks.set(id, { ...part, id, record: { ...record, value: NO_VALUE, input: undefined } })
+      const files = filesOf(record.value)
+      const task = { ...part, id, record, files, canRerun: record.input !== undefined }
+      if (record.state !== 'cancelled')
+        this.#onlyHere?.set(id, part.owned, record.state === 'done' ? files : [...files, ...this.#sharedFiles])
+      this.tasks.set(id, { ...task, record: { ...record, value: NO_VALUE, input: undefined } })
       this.#count(record, part.owned)
       hasSplit ||= part.owned < part.range.count
-      if (isTerminal(record) && record.state !== known?.record.state) this.#onEnd({ ...part, id, record })
+      if (isTerminal(record) && record.state !== known?.record.state) this.#onEnd(task)
     }
     await readNodes(
       client,

@@ -27,12 +27,13 @@ import { decodeItem, type EncodedItem, itemOf } from '../values/item.ts'
 import { checkItem, type OutgoingValue, packToOutgoing, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
 import { mayPack } from './batch-values.ts'
 import { Batcher, fitsPack, type InputBatch, needsPack } from './batcher.ts'
+import type { InputCopies } from './input-copies.ts'
 import type { JobInputs } from './job-inputs.ts'
 import { type JobKey, noJob, readHead, rewriteHead } from './job-nodes.ts'
 import { JobTracker } from './job-tracker.ts'
 
 /** The parts of a TaskQueue that its jobs use. */
-export interface WriterParts {
+export interface QueueParts {
   readonly context: QueueContext
   readonly paths: QueuePaths
   /** Enforces the queue's `maxPending`, and caches its configuration. */
@@ -40,6 +41,10 @@ export interface WriterParts {
   readonly fileSubmitter: FileSubmitter
   readonly schemas: Schemas
   readonly valueLimit: ValueLimit
+}
+
+export interface WriterParts extends QueueParts {
+  readonly copies: InputCopies
 }
 
 /** The checked arguments of `map`. */
@@ -71,7 +76,7 @@ const WARN_AHEAD = 100_000
  * null if its record already has it.
  */
 export async function write(
-  { context, paths, capacity, fileSubmitter }: WriterParts,
+  { context, paths, capacity, fileSubmitter, copies }: WriterParts,
   given: Omit<GuardedTask, 'dedup' | 'joinsSameId'>,
   value: OutgoingValue | null,
   signal: AbortSignal | undefined,
@@ -91,16 +96,14 @@ export async function write(
     await submitGuarded(context, paths, { ...task, record: { ...record, value: value?.value() ?? record.value } })
     return
   }
-  // An item may start before its files are copied to a second browser. The head's files are not
-  // uploaded if the head exists.
+  // The head's files are not uploaded if the head exists.
   const isItem = record.after.length > 0
   const withLabel = { ...task, record: { ...record, requires: requireFilesLabel(record.requires) } }
   await fileSubmitter.submit(withLabel, value, {
     context,
     signal,
     hasConditions: !isItem,
-    mayStartEarly: isItem,
-    isItem,
+    onHeadStart: copies.start,
   })
 }
 

@@ -5,6 +5,7 @@ import { unlessAborted } from '../../client/abort.ts'
 import type { CallOptions } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
 import type { WrongNames } from '../../client/known-options.ts'
+import { limitConcurrency } from '../../files/limit-concurrency.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
@@ -13,14 +14,17 @@ import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { ItemFailure, Job, JobProgress, JobReport, JobResult, ResultsOptions } from '../job-types.ts'
 import { readNode } from '../nodes.ts'
 import { untilNoWriter } from '../queue/adding-jobs.ts'
+import { copyResult } from '../queue/result-copies.ts'
 import { type FollowTasks, resultStream } from '../queue/result-stream.ts'
 import { StoredTask } from '../queue/task-handle.ts'
 import { markAwaited } from '../queue/wait-for-end.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { waitsForCopy } from '../records/copy-terms.ts'
 import { DELETED, doneByOf, entryOf, type JobState, parseRange } from '../records/job-records.ts'
-import { readRecord } from '../records/task-record.ts'
+import { readRecord, type TaskRecord } from '../records/task-record.ts'
 import { JobIncompleteError, TaskCancelledError } from '../task-error.ts'
+import { hasFiles } from '../values/value.ts'
 import { CHANGED_TOGETHER, deleteOrphans, finishEnding } from './job-ending.ts'
 import { type JobKey, liveHead, rewriteHead, taskIds } from './job-nodes.ts'
 import { reasonOf } from './job-reason.ts'
@@ -30,6 +34,15 @@ const RESULTS: WrongNames<ResultsOptions> = { ...SIGNAL, ordered: 'inOrder sorte
 
 /** How long the error of a timeout waits for the job's report, in milliseconds. */
 const REPORT_WITHIN = 1000
+/** For how many results `result()` asks for the second copy concurrently. */
+const COPIED_TOGETHER = 32
+
+/** The progress of the `map` call that has the inputs. */
+interface Adding {
+  /** Resolves when all tasks are written. `added` also waits for the copies of their files. */
+  readonly written: Promise<unknown>
+  readonly added: Promise<void>
+}
 
 /**
  * Implements the public Job, which applies one handler to many inputs, its *items*. It holds no
@@ -47,17 +60,18 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   readonly key: JobKey
   readonly #context: QueueContext
   readonly #paths: QueuePaths
-  #added: Promise<void> | null
+  readonly #written: Promise<unknown> | undefined
+  #added: Promise<void> | undefined
 
-  /** `added` is passed by the `map` call that has the inputs. */
-  constructor(context: QueueContext, paths: QueuePaths, key: JobKey, name: string, added: Promise<void> | null = null) {
+  constructor(context: QueueContext, paths: QueuePaths, key: JobKey, name: string, adding?: Adding) {
     super()
     this.#context = context
     this.#paths = paths
     this.key = key
     this.id = key.job
     this.name = name
-    this.#added = added
+    this.#written = adding?.written
+    this.#added = adding?.added
   }
 
   /** Resolves with the job that has this id, or with null. */
@@ -105,11 +119,23 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     using wait = waitSignal(this.#context.clock, options)
     const found: JobResult<Out>[] = []
     const terms = { signal: wait.signal, failsFast: true }
+    const withFiles = new Map<string, TaskRecord>()
+    const follow: FollowTasks = (onEnd, signal) =>
+      this.#follow((task) => {
+        const { id, record } = task
+        if (record !== null && hasFiles(record.value) && waitsForCopy(record)) withFiles.set(id, record)
+        onEnd(task)
+      }, signal)
     try {
-      for await (const item of resultStream<JobResult<Out>>(this.#context, this.#paths, this.#follow, terms))
-        found.push(item)
+      for await (const item of resultStream<JobResult<Out>>(this.#context, this.#paths, follow, terms)) found.push(item)
+      const limited = limitConcurrency(COPIED_TOGETHER)
+      await Promise.all(
+        [...withFiles].map(([id, record]) =>
+          limited(() => copyResult(this.#context, this.#paths, { id, record }, wait.signal)),
+        ),
+      )
     } catch (error) {
-      // Any other timeout already names the file of a result that cannot be fetched.
+      // Any other timeout already names its cause, such as a file that cannot be fetched.
       throw error === wait.signal.reason && hasCode(error, 'Timeout') ? await this.#withReason(error) : error
     }
     return found.sort((a, b) => a.index - b.index).map(({ value }) => value)
@@ -147,7 +173,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     await tracker.follow(signal)
     const { inputs, collected } = tracker.progress
     const cause = await unlessAborted(
-      Promise.resolve(this.#added).catch((error: unknown) => error),
+      Promise.resolve(this.#written).catch((error: unknown) => error),
       signal,
     )
     // The results belong to other inputs than those of this call.
@@ -163,7 +189,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 
   #read(): Promise<JobTracker> {
-    return new JobTracker(this.#context, this.#paths, this.key).read()
+    return new JobTracker(this.#context, this.#paths, this.key).withOnlyHere().read()
   }
 
   async progress(): Promise<JobProgress> {
@@ -179,7 +205,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     const { signal } = checkWait(options, SIGNAL)
     const stop = new AbortController()
     using _ = markAwaited(this.#context.client, this.#paths.record(this.id))
-    const tracker = new JobTracker(this.#context, this.#paths, this.key)
+    const tracker = new JobTracker(this.#context, this.#paths, this.key).withOnlyHere()
     const news = new WakeSignal()
     let latest: JobProgress | undefined
     const onChange = (): void => {
@@ -220,10 +246,13 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   async retry(): Promise<number> {
     // An unfinished cancellation would also cancel the retried items.
     await finishEnding(this.#context.client, this.#paths, this.id)
-    const failed = [...(await this.#read()).tasks.values()].filter(({ record }) => record.state === 'failed')
+    // A task that is done refuses the retry unless its result is unreachable.
+    const tasks = [...(await this.#read()).tasks.values()].filter(
+      ({ record, canRerun }) => record.state === 'failed' || canRerun,
+    )
     let items = 0
-    for (let from = 0; from < failed.length; from += CHANGED_TOGETHER) {
-      const retries = failed.slice(from, from + CHANGED_TOGETHER).map(async ({ id, owned }) => {
+    for (let from = 0; from < tasks.length; from += CHANGED_TOGETHER) {
+      const retries = tasks.slice(from, from + CHANGED_TOGETHER).map(async ({ id, owned }) => {
         if (await new StoredTask(this.#context, this.#paths, id).retry()) items += owned
       })
       await Promise.all(retries)

@@ -6,14 +6,14 @@ import { nonce } from '../../recipes/context.ts'
 import type { Job, MapOptions } from '../job-types.ts'
 import { checkInteger, checkNumber, checkWord } from '../names.ts'
 import { extrasOf } from '../queue/extras.ts'
-import { newRecord } from '../queue/new-task.ts'
+import { checkWaitForCopy, newRecord } from '../queue/new-task.ts'
 import { requireFilesLabel, requireRevisionLabel } from '../records/capabilities.ts'
 import { asHead } from '../records/job-records.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { type OutgoingValue, toOutgoing } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
 import { type Inputs, JobInputs } from './job-inputs.ts'
-import type { JobPlan, WriterParts } from './job-writer.ts'
+import type { JobPlan, QueueParts } from './job-writer.ts'
 
 /** The options of `map`, each with wrong names that callers may try, for a warning. */
 const MAP: WrongNames<MapOptions> = {
@@ -29,6 +29,7 @@ const MAP: WrongNames<MapOptions> = {
   timeout: 'timeLimit',
   requires: 'labels',
   group: 'groupId',
+  waitForCopy: 'copies durable replicate',
 }
 
 const DAY = 86_400_000
@@ -39,7 +40,7 @@ const ID_LENGTH_MAX = 96
  * background: after any other call that is adding them has stopped, and across sessions.
  */
 export async function startJob<Out>(
-  parts: WriterParts,
+  parts: QueueParts,
   name: string,
   inputs: Inputs,
   options: MapOptions,
@@ -58,7 +59,7 @@ export interface NewJob extends JobPlan {
 }
 
 /** Checks the arguments, and copies what the caller may change afterwards. */
-function planOf({ context, valueLimit }: WriterParts, name: string, inputs: Inputs, options: MapOptions): NewJob {
+function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Inputs, options: MapOptions): NewJob {
   const {
     signal,
     keepFor = 7 * DAY,
@@ -90,9 +91,14 @@ function planOf({ context, valueLimit }: WriterParts, name: string, inputs: Inpu
   // the head from being deleted. Its internal labels (`needs`) exclude workers of an older library
   // version that cannot run jobs. If `shared` has files, they also exclude workers that cannot
   // fetch files. The suffix of its nonce is later replaced by the index of each task's first input.
-  const item = newRecord(name, NO_VALUE, series, { ...Object.fromEntries(given), after: [id] })
+  const waitForCopy = checkWaitForCopy(options)
+  const terms = { ...Object.fromEntries(given), waitForCopy, after: [id] }
+  const item = newRecord(name, NO_VALUE, `${series}-0`, terms, context.files?.browser)
   const needs = requireRevisionLabel(shared.files.length > 0 ? requireFilesLabel(item.requires) : item.requires)
-  const single = { ...item, nonce: `${series}-0`, retention, requires: needs, readsPacks: true }
-  const head = asHead({ ...newRecord(name, NO_VALUE, series, {}), retention }, { name, total: null, hasDigests: true })
+  const single = { ...item, retention, requires: needs, readsPacks: true }
+  const head = asHead(
+    { ...newRecord(name, NO_VALUE, series, { waitForCopy }), retention },
+    { name, total: null, hasDigests: true },
+  )
   return { id, inputs: new JobInputs(id, inputs), single, head, shared, batches, readAhead, signal }
 }

@@ -40,6 +40,11 @@ export class WriterLock {
     return this.#nodes.has(this.path)
   }
 
+  /** Creates only the standby node, so that `job.added` on other pages waits until `release`. */
+  async standBy(): Promise<void> {
+    await this.#create(this.#standby)
+  }
+
   async acquire(signal: AbortSignal | undefined): Promise<void> {
     while (!(await this.tryAcquire(signal))) await untilGone(this.client, this.path, signal)
   }

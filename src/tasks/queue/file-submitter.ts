@@ -1,6 +1,9 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { LIMITS } from '../../base/limits.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
+import type { FileRef } from '../../files/api.ts'
+import { CopyQueue } from '../../files/copy-queue.ts'
 import { LARGE_FILE, weightOf } from '../../files/limit-concurrency.ts'
 import { useOp } from '../../files/records.ts'
 import type { Upload } from '../../files/upload.ts'
@@ -9,11 +12,12 @@ import { sessionEnd } from '../../recipes/retry.ts'
 import { isSuitable } from '../dispatcher/choose-worker.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { waitsForCopy } from '../records/copy-terms.ts'
 import type { TaskRecord } from '../records/task-record.ts'
+import { spareCopy } from '../values/file-holders.ts'
 import { FileSteps, storeFor, type TransferOptions } from '../values/files.ts'
 import type { OutgoingValue } from '../values/outgoing.ts'
 import { SharedFile } from '../values/shared-file.ts'
-import { CopyQueue } from './copy-queue.ts'
 import { FilesGone, type GuardedTask, submitGuarded, wouldJoin } from './guarded-submit.ts'
 import { StoredTask } from './task-handle.ts'
 import { QueueFacts } from './task-report.ts'
@@ -23,13 +27,10 @@ export interface FileTaskOptions extends TransferOptions {
    * True if the task may be a duplicate, or has dependencies. This is checked before any upload.
    */
   readonly hasConditions: boolean
-  /** True if the task may be written before its files have a second copy (a head start). */
-  readonly mayStartEarly: boolean
-  /**
-   * True for a task of a job. It is not cancelled if its copy fails after a head start, because the
-   * job can be resumed. File maintenance makes the copy later.
-   */
-  readonly isItem?: boolean
+  /** True if the task gets a head start when a worker in this browser can run it. */
+  readonly mayStartEarly?: boolean
+  /** Set by a job, which makes the spare copies after a head start, and does not wait for them. */
+  readonly onHeadStart?: (files: readonly FileRef[], prefer: readonly string[]) => void
   /** Replaces the queue's context, so that a job's tasks are only written while it has its lock. */
   readonly context?: QueueContext
   /** The task is not written before this resolves. */
@@ -40,12 +41,14 @@ export interface FileTaskOptions extends TransferOptions {
 const READ_EVERY = 500
 /** How many times a task's files are stored, if they get deleted before the task is written. */
 const ATTEMPTS = 3
+/** A worker that needs this many times as long as another one would run few of the copied tasks. */
+const SLOW_FACTOR = 4
 
 /**
  * Adds tasks whose input has files. It stores the files in this browser, copies them to a second
  * browser so that they survive the loss of this one, and then *writes* the task (creates its
- * znode). A task that a local worker can take may get a *head start*: it is written first, and its
- * files are copied afterwards, unless it is done by then.
+ * znode). A task may get a *head start* instead: it is written first, and its files get spare
+ * copies afterwards, unless it is done by then.
  *
  * A file's *holders* are the browsers that store it. *Publishing* a file writes the znode that
  * lists them. A task *joins* an existing task if it is a duplicate of it, and is then not added.
@@ -53,7 +56,6 @@ const ATTEMPTS = 3
 export class FileSubmitter {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
-  /** Hands out the permits (`turn`) for copies and for head starts. */
   readonly #copies = new CopyQueue()
   /** The cached reader of the queue's workers, and when it was created. */
   #facts: { readonly of: QueueFacts; readonly at: number; readonly client: unknown } | null = null
@@ -97,47 +99,59 @@ export class FileSubmitter {
   }
 
   /** One attempt: store, copy and write. Throws FilesGone if a file was deleted meanwhile. */
-  async #try(adding: Adding, { signal, mayStartEarly, isItem = false, after }: FileTaskOptions): Promise<string> {
-    const { task, files, steps } = adding
+  async #try(adding: Adding, options: FileTaskOptions): Promise<string> {
+    const { signal, onHeadStart, after } = options
+    const { task, steps } = adding
     const uploads = await eachFile(adding, signal, (file) => file.store())
-    const workers = await unlessAborted(this.#workersFor(task.record), signal)
-    // A head start is possible only if workers in this browser have slots (`localSlots`). `weight`
-    // is the cost of the copy, and counts only the files that have no second copy yet. `prefer`
-    // lists the browsers with a worker for the task, which are the best places for the copy.
-    const here = workers.filter(({ browser }) => browser !== undefined && browser === this.#context.files?.browser)
-    const localSlots = mayStartEarly ? here.reduce((sum, { slots }) => sum + slots, 0) : 0
-    const weight = weightOf(uploads.reduce((sum, { ref, holders }) => sum + (holders.length > 1 ? 0 : ref.size), 0))
-    const prefer = workers.flatMap(({ browser }) => browser ?? [])
-    const copy = async (stop: AbortSignal | undefined): Promise<void> => {
-      await eachFile(adding, stop, (file) => file.copy(prefer)).catch((error: unknown) => {
-        throw hasCode(error, 'NoNode') ? new FilesGone() : error
-      })
-    }
-    {
-      using turn = await this.#copies.enter(weight, localSlots, signal)
-      if (turn.isHeadStart) {
-        await this.#write(adding, uploads)
-        await this.#untilSafe(task.id, isItem, signal, async (stop) => {
-          using _ = await this.#copies.enter(weight, 0, stop)
-          await copy(stop)
-          // If the session has ended, file maintenance records the second copy.
-          await Promise.all(files.map((file) => file.publish())).catch((error: unknown) => {
-            if (!hasCode(error, 'SessionExpired')) throw error
-          })
-        })
-        steps.finish()
-        return task.id
-      }
-      // The next task's copy needs a few round trips to start, so release the permit early, while
-      // the last piece of this large copy is being sent.
-      steps.onBytesLeft = (bytes) => {
-        if (2 * bytes <= LIMITS.filePieceBytes && weight === LARGE_FILE) turn[Symbol.dispose]()
-      }
-      await copy(signal)
-    }
-    steps.finish()
+    const first = await this.#route(task.record, options)
+    const { hasHeadStart, prefer } = first.hasHeadStart ? first : await this.#copyFirst(adding, uploads, options)
     if (after !== undefined) await unlessAborted(after, signal)
-    return this.#write(adding, uploads, signal)
+    const id = await this.#write(adding, uploads, signal)
+    if (!hasHeadStart) return id
+    const refs = uploads.map(({ ref }) => ref)
+    if (onHeadStart !== undefined) onHeadStart(refs, prefer)
+    else if (waitsForCopy(task.record)) await this.#untilSafe(adding, refs, prefer)
+    // If this fails, file maintenance makes the copy.
+    else for (const ref of refs) spareCopy(this.#context, ref, { purpose: 'spare input', prefer }).catch(swallow())
+    steps.finish()
+    return id
+  }
+
+  /**
+   * Decides whether the task is written before its copy. A job's item is, unless only other browsers
+   * can run it: its copy is then no spare one, but the transfer that its worker waits for.
+   */
+  async #route(record: TaskRecord, { signal, mayStartEarly = false, onHeadStart }: FileTaskOptions): Promise<Route> {
+    const workers = await unlessAborted(this.#workersFor(record), signal)
+    const runsHere = workers.some(({ browser }) => browser !== undefined && browser === this.#context.files?.browser)
+    const shortest = Math.min(...workers.flatMap(({ pace }) => (pace ? pace.duration + pace.lag : [])))
+    const quick = workers.filter(({ pace }) => (pace?.duration ?? 0) <= SLOW_FACTOR * shortest)
+    const prefer = quick.flatMap(({ browser }) => browser ?? [])
+    const isEarly = onHeadStart === undefined ? mayStartEarly && runsHere : runsHere || prefer.length === 0
+    return { hasHeadStart: isEarly || !waitsForCopy(record), prefer }
+  }
+
+  /** Copies the task's files, unless it can have a head start by the time of its turn. */
+  async #copyFirst(adding: Adding, uploads: readonly Upload[], options: FileTaskOptions): Promise<Route> {
+    const { signal } = options
+    const weight = weightOf(uploads.reduce((sum, { ref, holders }) => sum + (holders.length > 1 ? 0 : ref.size), 0))
+    const leave = await this.#copies.enter(weight, signal)
+    // The next task's copy needs a few round trips to start, so the permit is returned early, while
+    // the last piece of a large copy is being sent.
+    adding.steps.onBytesLeft = (bytes) => {
+      if (2 * bytes <= LIMITS.filePieceBytes && weight === LARGE_FILE) leave()
+    }
+    try {
+      const route = await this.#route(adding.task.record, options)
+      if (route.hasHeadStart) return route
+      await eachFile(adding, signal, (file) => file.copy(route.prefer))
+      adding.steps.finish()
+      return route
+    } catch (error) {
+      throw hasCode(error, 'NoNode') ? new FilesGone() : error
+    } finally {
+      leave()
+    }
   }
 
   /**
@@ -173,23 +187,19 @@ export class FileSubmitter {
 
   /**
    * Waits until the files of a task with a head start have their second copy, or until the task is
-   * done and needs none. If the copy fails, this rejects, and cancels a task outside a job.
+   * done and needs none. If the copy fails, this rejects, and cancels the task.
    */
-  async #untilSafe(
-    id: string,
-    isItem: boolean,
-    signal: AbortSignal | undefined,
-    copy: (stop: AbortSignal) => Promise<void>,
-  ): Promise<void> {
-    const stored = new StoredTask(this.#context, this.#paths, id)
+  async #untilSafe({ task, steps }: Adding, refs: readonly FileRef[], prefer: readonly string[]): Promise<void> {
+    const stored = new StoredTask(this.#context, this.#paths, task.id)
     const stop = new AbortController()
-    const copying = copy(signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal]))
+    const copying = steps.each(stop.signal, (at, options) =>
+      spareCopy(this.#context, refs[at] as FileRef, { ...options, purpose: 'spare input', prefer }),
+    )
     try {
       await Promise.race([copying, stored.result({ signal: stop.signal }).catch(() => copying)])
     } catch (error) {
-      const reason = error instanceof FilesGone ? filesGone() : error
-      if (!isItem) await stored.cancel(String(reason))
-      if ((await stored.state()) !== 'done') throw reason
+      await stored.cancel(String(error))
+      if ((await stored.state()) !== 'done') throw error
     } finally {
       stop.abort()
     }
@@ -211,6 +221,12 @@ export class FileSubmitter {
 
 const filesGone = (): KeeperError =>
   new KeeperError('StorageFailed', 'the files were deleted while the task was added: add it again', { path: 'input' })
+
+interface Route {
+  readonly hasHeadStart: boolean
+  /** The browsers with a worker for the task, which are the best places for the copy. */
+  readonly prefer: readonly string[]
+}
 
 /** The state of one attempt to add a task. */
 interface Adding {

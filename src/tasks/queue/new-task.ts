@@ -5,6 +5,7 @@ import { checkOptions, type WrongNames, warnOnce } from '../../client/known-opti
 import { checkCallback, checkWait } from '../../recipes/arguments.ts'
 import { checkInteger, checkLabels, checkNumber, checkTaskName, checkWord } from '../names.ts'
 import { markNonce } from '../records/capabilities.ts'
+import { withCopyWait } from '../records/copy-terms.ts'
 import { checkRetry } from '../records/retry-policy.ts'
 import type { OnDepFail, TaskRecord } from '../records/task-record.ts'
 import type { AddOptions, DedupOptions } from '../task-types.ts'
@@ -30,6 +31,7 @@ const ADD: WrongNames<AddOptions> = {
   dedup: 'deduplication unique debounce throttle',
   signal: 'abortSignal abort',
   onProgress: 'progress onUploadProgress',
+  waitForCopy: 'copies durable replicate',
 }
 const DEDUP: WrongNames<DedupOptions> = { key: 'id', mode: 'type', throttle: 'ttl' }
 
@@ -66,6 +68,7 @@ const NOT_SCHEDULED = {
   onDuplicate: 'each of its times gives one task',
   signal: 'unschedule ends it',
   onProgress: 'its tasks have no files',
+  waitForCopy: 'its tasks have no files',
 } as const
 
 export function checkAddOptions(options: AddOptions): AddOptions {
@@ -116,14 +119,21 @@ const DAYS_3650: number = 3650 * 24 * 3600 * 1000
 
 /**
  * Builds the record of a new task. Throws BadArguments, which names the invalid option. `value` is
- * the encoded input. By `nonce`, the page recognizes its own record after a lost reply.
+ * the encoded input. By `nonce`, the page recognizes its own record after a lost reply. `origin` is
+ * the browser to which the files of the result should go.
  */
-export const newRecord = (name: string, value: Value, nonce: string, options: AddOptions): TaskRecord => ({
+export const newRecord = (
+  name: string,
+  value: Value,
+  nonce: string,
+  options: AddOptions,
+  origin?: string,
+): TaskRecord => ({
   state: 'wait',
   name: checkTaskName('name', name),
   // COMPAT(0.3): `markNonce` appends a `+`. It tells workers of release 0.3 that this page can read
   // results other than plain JSON. Remove when 0.3 is refused.
-  nonce: markNonce(nonce),
+  nonce: markNonce(withCopyWait(nonce, checkWaitForCopy(options))),
   priority: checkInteger('priority', options.priority ?? 0, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
   delay: checkNumber('delay', options.delay ?? 0, 0, DAYS_3650),
   attempt: 0,
@@ -147,6 +157,7 @@ export const newRecord = (name: string, value: Value, nonce: string, options: Ad
   failure: null,
   // The run that last wrote the record: none yet.
   by: null,
+  near: origin === undefined ? undefined : [origin],
   value,
 })
 
@@ -176,4 +187,9 @@ function checkAfter(after: AddOptions['after']): readonly string[] {
 function checkOnDepFail(value: unknown): OnDepFail {
   if (value === undefined || value === 'fail' || value === 'run') return value ?? 'fail'
   throw refuse('onDepFail', 'must be fail or run')
+}
+
+export function checkWaitForCopy({ waitForCopy = true }: Pick<AddOptions, 'waitForCopy'>): boolean {
+  if (typeof waitForCopy !== 'boolean') throw refuse('waitForCopy', 'must be true or false')
+  return waitForCopy
 }

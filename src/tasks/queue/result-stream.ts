@@ -1,4 +1,4 @@
-import { hasCode } from '../../base/errors.ts'
+import { KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { ItemResult } from '../job-types.ts'
@@ -6,8 +6,10 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import type { DoneBy, TaskRecord } from '../records/task-record.ts'
 import type { TaskHandle } from '../task-types.ts'
+import { missingFileMessage } from '../values/files.ts'
 import { hasFiles } from '../values/value.ts'
-import { QueuedTask, resultOf } from './task-handle.ts'
+import { ResultFetcher } from './result-fetcher.ts'
+import { noTask, readHandles, resultOf, savedResults } from './task-handle.ts'
 
 /**
  * A task that has ended. `record` is the data of its znode. With `isBatch`, it holds several items
@@ -29,9 +31,6 @@ export interface EndedTask {
 
 /** Calls `onEnd` for each task as it ends, and resolves after the last one. */
 export type FollowTasks = (onEnd: (task: EndedTask) => void, signal: AbortSignal) => Promise<void>
-
-/** How many results have their files prefetched ahead of the reader. */
-const FETCHED_AHEAD = 8
 
 /**
  * Delays each task until all items before it have ended. A task that ends again after its turn,
@@ -73,54 +72,67 @@ export async function* resultStream<Result extends ItemResult<unknown>>(
   context: QueueContext,
   paths: QueuePaths,
   follow: FollowTasks,
-  { signal: outer, failsFast = false, ordered = false }: StreamOptions,
+  options: StreamOptions,
 ): AsyncGenerator<Result, void, undefined> {
+  const yielded = new Set<number>()
+  // A task that runs again may do so after `follow` has ended, and a batch may then split.
+  for (let end = 'replaced'; end === 'replaced'; )
+    end = yield* onePass<Result>(context, paths, follow, options, yielded)
+}
+
+type DoneTask = EndedTask & { readonly record: TaskRecord }
+
+const needsFetch = (task: EndedTask): task is DoneTask => task.record?.state === 'done' && hasFiles(task.record.value)
+
+/** Returns a result that needs no fetch, or throws the task's error. */
+function localResult({ id, record, handle }: EndedTask): unknown {
+  if (record !== null) return resultOf(id, record)
+  const saved = handle && savedResults.get(handle)
+  if (saved === undefined) throw noTask(id)
+  return saved()
+}
+
+/** Yields the results that are not in `yielded`. Ends early if a task with files has lost its result. */
+async function* onePass<Result extends ItemResult<unknown>>(
+  context: QueueContext,
+  paths: QueuePaths,
+  follow: FollowTasks,
+  { signal: outer, failsFast = false, ordered = false }: StreamOptions,
+  yielded: Set<number>,
+): AsyncGenerator<Result, 'complete' | 'replaced', undefined> {
   const stop = new AbortController()
   const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
   const news = new WakeSignal()
-  /**
-   * Two queues of ended tasks. A task whose result must be fetched waits in `withFiles`, and then
-   * moves to `ready`. Other tasks go straight to `ready`, where `read` returns the result or
-   * throws. The queues are no arrays, because `shift` is slow on a long array.
-   */
-  const withFiles = new Set<EndedTask>()
+  signal.addEventListener('abort', () => news.wake())
+  /** The ended tasks that have not been read. It is no array, because `shift` is slow on a long one. */
+  const unread = new Set<EndedTask>()
+  /** Those of them that can be read, each with a function that returns the result or throws. */
   const ready = new Map<EndedTask, () => unknown>()
-  /** With `ordered`, the tasks that have not been read, in the order in which they must be. */
-  const turns = new Set<EndedTask>()
-  /** The error of a fetch that the signal has ended, if it names an unreachable file. */
-  let unreachable: unknown
-  const yielded = new Set<number>()
   /** The errors by task id. An entry is removed if the task is manually retried and succeeds. */
   const failures = new Map<string, unknown>()
-  // How many results are being fetched, or have been fetched and not yet read.
-  let fetching = 0
+  let isReplaced = false
   // Set once `follow` has settled, with its error if it failed.
   let end: { readonly error?: unknown } | null = null
   const add = (task: EndedTask, read: () => unknown): void => {
     ready.set(task, read)
     news.wake()
   }
+  const fetcher = new ResultFetcher<DoneTask>({
+    context,
+    paths,
+    signal,
+    isNext: (task) => ordered && unread.values().next().value === task,
+    onFetched: add,
+    onReplaced: () => {
+      isReplaced = true
+      news.wake()
+    },
+  })
   const onEnd = (task: EndedTask): void => {
-    const { id, record } = task
-    if (ordered) turns.add(task)
-    // Take the result or the error directly from the record, unless the result has files or the
-    // task was deleted. In those two cases, `fetch` asks the task's handle.
-    if (record !== null && (record.state !== 'done' || !hasFiles(record.value)))
-      return add(task, () => resultOf(id, record))
-    withFiles.add(task)
-    news.wake()
-  }
-  const fetch = async (task: EndedTask): Promise<void> => {
-    const { id, handle = new QueuedTask(context, paths, id) } = task
-    const [outcome] = await Promise.allSettled([handle.result({ signal })])
-    if (signal.aborted && outcome.status === 'rejected' && outcome.reason.message !== abortError(signal).message) {
-      unreachable = outcome.reason
-    }
-    add(task, () => {
-      fetching--
-      if (outcome.status === 'rejected') throw outcome.reason
-      return outcome.value
-    })
+    if (task.count > 0 && yielded.has(task.first)) return
+    unread.add(task)
+    if (needsFetch(task)) fetcher.add(task)
+    else add(task, () => localResult(task))
   }
   const finish = (how: NonNullable<typeof end>): void => {
     end = how
@@ -133,27 +145,30 @@ export async function* resultStream<Result extends ItemResult<unknown>>(
   )
   try {
     for (;;) {
-      if (signal.aborted) throw hasCode(unreachable, 'Timeout', 'Aborted') ? unreachable : abortError(signal)
-      for (const task of withFiles) {
-        if (fetching === FETCHED_AHEAD) break
-        withFiles.delete(task)
-        fetching++
-        void fetch(task)
+      if (signal.aborted) {
+        const error = abortError(signal)
+        const [missing] = fetcher.unreachable.values()
+        throw missing === undefined
+          ? error
+          : new KeeperError(error.code, missingFileMessage(missing), { cause: error.cause })
       }
-      const [next] = ordered ? turns : ready.keys()
+      const [next] = ordered ? unread : ready.keys()
       const read = next && ready.get(next)
       if (next === undefined || read === undefined) {
-        if (end !== null && fetching === 0) break
+        if (isReplaced) return 'replaced'
+        if (end !== null && unread.size === 0) break
+        if (next !== undefined && needsFetch(next)) fetcher.start(next)
         await news.wait()
         continue
       }
       ready.delete(next)
-      turns.delete(next)
+      unread.delete(next)
       const { id, first, isBatch, by } = next
       let values: readonly unknown[] = []
       try {
         values = isBatch ? (read() as readonly unknown[]) : [read()]
         failures.delete(id)
+        if (next.handle !== undefined && needsFetch(next)) readHandles.add(next.handle)
       } catch (error) {
         if (failsFast) throw error
         failures.set(id, error)
@@ -167,6 +182,7 @@ export async function* resultStream<Result extends ItemResult<unknown>>(
     }
     for (const error of failures.values()) throw error
     if ('error' in end) throw (end as { readonly error: unknown }).error
+    return 'complete'
   } finally {
     stop.abort()
   }

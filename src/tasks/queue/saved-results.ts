@@ -5,7 +5,7 @@ import { COLLECT_AFTER } from '../records/queue-config.ts'
 import type { TaskHandle } from '../task-types.ts'
 import { partsOf } from '../values/files.ts'
 import { hasFiles } from '../values/value.ts'
-import { noTask, readHandles, resultOf, savedResults } from './task-handle.ts'
+import { noTask, QueuedTask, readHandles, resultOf, savedResults } from './task-handle.ts'
 import { waitForEnd } from './wait-for-end.ts'
 
 /** The most bytes of results, including their files, that one batch saves. */
@@ -31,7 +31,7 @@ export function saveResults(context: QueueContext, paths: QueuePaths, batch: rea
     left -= bytes
     // Copy the bytes: they are a view of a whole network frame, and would keep it in memory.
     const own = { ...record, value: { ...record.value, bytes: record.value.bytes.slice() } }
-    const fetched = files && (await handle.result())
+    const fetched = files && (await new QueuedTask(context, paths, id, false).result())
     savedResults.set(handle, () => (files === null ? resultOf(id, own) : fetched))
   }
   // The queue retains every ended task for at least COLLECT_AFTER milliseconds.

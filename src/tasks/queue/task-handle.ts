@@ -18,6 +18,7 @@ import { untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths } from '../queue-paths.ts'
+import { waitsForCopy } from '../records/copy-terms.ts'
 import { errorOf } from '../records/failure.ts'
 import { entryOf, isJobPart } from '../records/job-records.ts'
 import { withAllAttempts } from '../records/replaced.ts'
@@ -27,11 +28,13 @@ import type { ResultOptions, TaskHandle, TaskReport, TaskState } from '../task-t
 import { cancelledByHand, isRetryable, revive, revivedRecord } from '../transitions.ts'
 import { unreachableFile } from '../values/file-holders.ts'
 import type { FilePart } from '../values/file-part.ts'
+import { filesOf } from '../values/file-part.ts'
 import { fetchValue, missingFileMessage, type TransferOptions } from '../values/files.ts'
 import { previewOf } from '../values/preview.ts'
 import { fromValue, UnfetchedValue, type Value } from '../values/value.ts'
 import { keyHolder } from './deduplication.ts'
 import { checkOnProgress } from './new-task.ts'
+import { copyResult } from './result-copies.ts'
 import { QueueFacts, reportOf } from './task-report.ts'
 import { waitForEnd } from './wait-for-end.ts'
 
@@ -189,7 +192,8 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
       async ({ record, stat }) => {
         // A done task can run again if it has kept its input, and a file of its result is not
         // stored in any open browser.
-        const isResultLost = record.input !== undefined && (await unreachableFile(this.#context, record.value)) !== null
+        const isResultLost =
+          record.input !== undefined && (await unreachableFile(this.#context, filesOf(record.value))) !== null
         return isResultLost || isRetryable(record) ? this.#reviveOps(record, stat.version, others) : null
       },
       ({ attempt }, before) => attempt > before.attempt,
@@ -287,10 +291,15 @@ const RESULT: WrongNames<ResultOptions> = { ...WAIT, onProgress: 'progress onDow
 /** The TaskHandle that applications get. Its `result` also fetches the result's files. */
 export class QueuedTask<Out> extends StoredTask<Out> {
   readonly #context: QueueContext
+  readonly #paths: QueuePaths
   readonly #path: string
+  readonly #mayWaitForCopy: boolean
 
-  constructor(context: QueueContext, paths: QueuePaths, id: string) {
+  /** `mayWaitForCopy` is false for the library's own reads, which need only the value. */
+  constructor(context: QueueContext, paths: QueuePaths, id: string, mayWaitForCopy = true) {
     super(context, paths, id)
+    this.#paths = paths
+    this.#mayWaitForCopy = mayWaitForCopy
     this.#context = context
     this.#path = paths.record(id)
   }
@@ -318,11 +327,16 @@ export class QueuedTask<Out> extends StoredTask<Out> {
     const began = clock.now()
     const left = (): number | undefined => timeout && Math.max(0, timeout - (clock.now() - began))
     for (let limit = timeout; ; limit = left()) {
-      const result: unknown = await super.result({ signal, timeout: limit })
+      const { id } = this
+      const record = await waitForEnd(this.#context, this.#path, { signal, timeout: limit }, () => noTask(id))
+      const result = resultOf(id, record)
       if (!(result instanceof UnfetchedValue)) return result as Out
       using wait = waitSignal(clock, { signal, timeout: left() })
       const fetched = await this.#fetch(result.value, { signal: wait.signal, onProgress })
-      if (fetched !== null) return fetched.result as Out
+      if (fetched === null) continue
+      if (this.#mayWaitForCopy && waitsForCopy(record))
+        await copyResult(this.#context, this.#paths, { id, record }, wait.signal)
+      return fetched.result as Out
     }
   }
 

@@ -8,9 +8,16 @@ import { isSuitable } from '../dispatcher/choose-worker.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { hasFilesLabel, hasPacksLabel, hasRevisionLabel, hasValuesLabel, ownLabels } from '../records/capabilities.ts'
+import {
+  hasFilesLabel,
+  hasPacksLabel,
+  hasRevisionLabel,
+  hasValuesLabel,
+  ownLabels,
+  RERUN_LABEL,
+} from '../records/capabilities.ts'
 import { lacksFiles } from '../records/file-wait.ts'
-import { JOB_OPEN } from '../records/job-records.ts'
+import { entryOf, isJobPart, JOB_OPEN } from '../records/job-records.ts'
 import { limitsOf, type QueueConfig, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
@@ -21,6 +28,7 @@ import type { TaskReport, TaskState } from '../task-types.ts'
 import { isPrefetched } from '../transitions.ts'
 import { holdersOf, unreachableFile } from '../values/file-holders.ts'
 import type { FilePart } from '../values/file-part.ts'
+import { filesOf } from '../values/file-part.ts'
 import { missingFileMessage, partsOf } from '../values/files.ts'
 import { displayPart, hasFiles } from '../values/value.ts'
 import { dispatcherTime } from './dispatcher-time.ts'
@@ -58,6 +66,12 @@ export async function reportOf(
   // no clock.
   const isTimed = waits && (record.delay > 0 || (record.attempt === 0 && record.runAt > 0))
   const time = isTimed ? await facts.time() : null
+  const needed = waits || record.state === 'done' ? [...filesOf(record.value)] : []
+  const entry = entryOf(id, record)
+  if (waits && isJobPart(entry) && hasFilesLabel(record.requires)) {
+    const head = readRecord((await read(paths.record(entry.range.job)))?.data ?? null)
+    if (head !== null) needed.push(...filesOf(head.value))
+  }
   const { state, reason } = stateOf(record, {
     config: waits ? await facts.config() : {},
     isDispatched: waits ? await facts.isDispatched() : true,
@@ -68,7 +82,7 @@ export async function reportOf(
     // `inTerm` caps timestamps that an earlier leader's clock may have set too far ahead.
     due: time === null ? 0 : dueAt(record, inTerm(time.term, stat)),
     now: time?.now ?? 0,
-    unreachable: record.state === 'done' ? await unreachableFile(context, record.value) : null,
+    unreachable: await unreachableFile(context, needed),
     awaitedBy: waits && isAwaited(client, paths.record(id)) ? await runsHere(client, facts) : [],
   })
   const attempt = attemptOf(record)
@@ -106,7 +120,7 @@ interface TaskConditions {
    * slot that the reported task needs.
    */
   readonly awaitedBy: readonly string[]
-  /** A file of the task's result that no open browser has. */
+  /** A file of the task's input or result that no open browser has. */
   readonly unreachable?: FilePart | null
 }
 
@@ -166,6 +180,7 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
         : ''
     return { state: 'delayed', reason: `due at ${new Date(about.due).toISOString()}${why}` }
   }
+  if (about.unreachable) return { state: 'waiting', reason: missingFileMessage(about.unreachable) }
   return { state: 'waiting', reason: waitingFor(record, about) }
 }
 
@@ -196,6 +211,9 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   }
   if (hasPacksLabel(record.requires) && !fitting.some(({ labels }) => hasPacksLabel(labels))) {
     return `${noWorker} can read its packed input: they run Tabkeeper 0.4, so reload their pages`
+  }
+  if (RERUN_LABEL in record.requires && !fitting.some(({ labels }) => RERUN_LABEL in labels)) {
+    return `${noWorker} can run a part of a batch again: they run Tabkeeper 0.5 or older, so reload their pages`
   }
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
   if (suitable.every(({ slots }) => slots === 0))

@@ -38,6 +38,12 @@ export const requirePacksLabel = (requires: Labels): Labels | null =>
   Object.keys(requires).length + 3 <= LABELS_MAX ? { ...requires, [PACKS_LABEL]: true } : null
 
 /**
+ * COMPAT(0.5): Its workers would run a split batch again with the items that it has passed on. They
+ * lack this label, which such a batch requires if it keeps its input. Remove when 0.5 is refused.
+ */
+export const RERUN_LABEL = 'tabkeeper:rerun'
+
+/**
  * No worker has this label. An item whose input could not be stored requires it, so that it never
  * runs without its input, even if a tab of 0.4 retries it.
  */
@@ -72,11 +78,11 @@ export function requireFilesLabel(requires: Labels): Labels {
 }
 
 /**
- * Returns a worker's labels with VALUES_LABEL, REVISION_LABEL and PACKS_LABEL added, as far as
+ * Returns a worker's labels with those of this release's capabilities added, as far as
  * LABELS_MAX allows. A worker without VALUES_LABEL only gets tasks whose values are JSON or bytes.
  */
 export function offerValuesLabel(labels: Labels): Labels {
-  const offered = [VALUES_LABEL, REVISION_LABEL, PACKS_LABEL].slice(
+  const offered = [VALUES_LABEL, REVISION_LABEL, PACKS_LABEL, RERUN_LABEL].slice(
     0,
     Math.max(0, LABELS_MAX - Object.keys(labels).length),
   )
@@ -100,8 +106,8 @@ export function requireValuesLabel(requires: Labels, isBeyondJson: boolean): Lab
 
 /** The labels without those that this library adds. */
 export function ownLabels(labels: Labels): Labels {
-  const { [VALUES_LABEL]: _, [FILES_LABEL]: __, [REVISION_LABEL]: ___, [PACKS_LABEL]: ____, ...own } = labels
-  return own
+  const added = [VALUES_LABEL, FILES_LABEL, REVISION_LABEL, PACKS_LABEL, RERUN_LABEL]
+  return Object.fromEntries(Object.entries(labels).filter(([label]) => !added.includes(label)))
 }
 
 /**

@@ -19,7 +19,7 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { NO_VALUE, type Value } from '../values/value.ts'
 import { nonceOfCall } from './call-order.ts'
-import { hasRevisionLabel, markNonce } from './capabilities.ts'
+import { hasRevisionLabel, markNonce, RERUN_LABEL } from './capabilities.ts'
 import type { DoneBy, TaskRecord } from './task-record.ts'
 
 const HEAD_NAME = 'tabkeeper:job'
@@ -91,7 +91,8 @@ export function entryOf(id: string, record: TaskRecord): QueueEntry {
   if (range === null || range.job !== record.after[0]) return TASK
   const digest = /-(\w+)-/.exec(record.nonce)?.[1] ?? null
   if (range.count === 1) return { kind: 'item', range, owned: 1, digest }
-  return { kind: 'batch', range, owned: record.state === 'done' ? Number(record.progress) : range.count, digest }
+  const hasCompleted = record.state === 'done' || RERUN_LABEL in record.requires
+  return { kind: 'batch', range, owned: hasCompleted ? Number(record.progress) : range.count, digest }
 }
 
 export const isJobPart = (entry: QueueEntry): entry is JobPart => entry.kind === 'item' || entry.kind === 'batch'
@@ -189,6 +190,9 @@ export const withDigest = (record: TaskRecord, digest: string): TaskRecord => ({
 /** Recovers the template for a single item from a batch's record, with all attempts reset. */
 export const singleOf = (batch: TaskRecord): TaskRecord => ({
   ...batch,
+  requires: Object.fromEntries(Object.entries(batch.requires).filter(([label]) => label !== RERUN_LABEL)),
+  progress: undefined,
+  doneBy: undefined,
   ...withSpare(batch, -1),
   attempt: 0,
   unstarted: undefined,

@@ -159,6 +159,7 @@ export interface TaskRecord {
   /**
    * The browsers that had the input's files when the task was added. The browser that added the
    * task is listed last. The dispatcher prefers the workers of these browsers, in this order.
+   * Without files, only the adding browser is listed, and no worker is preferred.
    */
   readonly near?: readonly string[] | undefined
   /**

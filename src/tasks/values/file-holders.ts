@@ -1,11 +1,11 @@
+import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
+import type { CopyOptions, FileRef } from '../../files/api.ts'
 import { listHolders } from '../../files/holders.ts'
 import { decodeRecord, recordPath } from '../../files/records.ts'
 import { readNodes } from '../../recipes/nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { FilePart } from './file-part.ts'
-import { partsOf } from './files.ts'
-import { hasFiles, type Value } from './value.ts'
 
 /**
  * Returns for each file its *holders*: the ids of the browsers that store it, as the file's znode
@@ -13,7 +13,7 @@ import { hasFiles, type Value } from './value.ts'
  */
 export async function holdersOf(
   client: ZnodeClient,
-  parts: readonly FilePart[],
+  parts: readonly Pick<FilePart, 'id'>[],
 ): Promise<readonly (readonly string[])[]> {
   const holders: (readonly string[])[] = []
   const nodes = parts.map(({ id }) => recordPath(id))
@@ -23,10 +23,12 @@ export async function holdersOf(
   return holders
 }
 
-/** Returns a file of the value that neither this browser nor another open one has, or null. */
-export async function unreachableFile({ client, files }: QueueContext, value: Value): Promise<FilePart | null> {
-  if (files === undefined || !hasFiles(value)) return null
-  const parts = partsOf(value)
+/** Returns one of these files that neither this browser nor another open one has, or null. */
+export async function unreachableFile(
+  { client, files }: QueueContext,
+  parts: readonly FilePart[],
+): Promise<FilePart | null> {
+  if (files === undefined || parts.length === 0) return null
   // `present` lists the browsers with a file store that are online now.
   const [holders, present] = await Promise.all([holdersOf(client, parts), listHolders(client)])
   for (const [at, part] of parts.entries()) {
@@ -34,4 +36,15 @@ export async function unreachableFile({ client, files }: QueueContext, value: Va
     if (!isElsewhere && !(await files.has(part))) return part
   }
   return null
+}
+
+/** Resolves when a file in this browser has its spare copy, needs none, or can get none now. */
+export async function spareCopy({ files }: QueueContext, file: FileRef, options: CopyOptions): Promise<void> {
+  try {
+    await files?.copy(file, options)
+  } catch (error) {
+    // The file may have been deleted, or a thin client may have another or an older member by now.
+    // Maintenance makes the copy if it is still needed.
+    if (!hasCode(error, 'NoNode', 'QuotaExceeded', 'StorageFailed')) throw error
+  }
 }

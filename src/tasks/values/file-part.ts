@@ -1,8 +1,10 @@
 import { fromUtf8 } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import type { FileRef } from '../../files/api.ts'
 import { Fields, malformed } from '../records/fields.ts'
 import { binaryOf, isBlob, withPath } from './binary.ts'
 import { PACK_FILE, readPack } from './pack.ts'
+import { hasFiles, splitFiles, type Value } from './value.ts'
 
 /** The metadata that a task's record stores for each file in its input or result. */
 export interface FilePart extends FileRef {
@@ -38,6 +40,17 @@ export function readPart(part: unknown): FilePart {
     device: field.has('device') ? field.text('device') : undefined,
   }
 }
+
+/** Returns the files of any value. A malformed value has none, and fails when it is read. */
+export function filesOf(value: Value): readonly FilePart[] {
+  try {
+    return hasFiles(value) ? splitFiles(value).parts.map(readPart) : NO_FILES
+  } catch (error) {
+    return swallow(NO_FILES)(error)
+  }
+}
+
+const NO_FILES: readonly FilePart[] = []
 
 /**
  * Converts a file's content back to the type that the sender passed. Rejects with MarshallingError

@@ -4,9 +4,10 @@ import type { ZnodeClient } from '../../client/api.ts'
 import type { Clock } from '../../client/clock.ts'
 import type { FileProgress, StoreOptions } from '../../files/api.ts'
 import type { FileContent } from '../../files/content.ts'
-import { decodeRecord, encodeRecord, recordPath, reservationPath } from '../../files/records.ts'
+import { changeHolders } from '../../files/holders.ts'
+import { recordPath, reservationPath } from '../../files/records.ts'
 import { Upload, type UploadParts } from '../../files/upload.ts'
-import { dataOrNull, deleteEphemeral } from '../../recipes/nodes.ts'
+import { deleteEphemeral } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 
 type SharingParts = UploadParts & { readonly clock: Clock }
@@ -141,21 +142,14 @@ export class SharedFile {
  * meanwhile, this does nothing; the next task that uses the file notices that it is gone.
  */
 async function writeRecord(client: ZnodeClient, upload: Upload, isNew: boolean): Promise<void> {
-  const path = recordPath(upload.ref.id)
-  // A shared file belongs to no single task, so the `owner` in its record is the record's own path.
-  const create = (): Promise<unknown> => client.create(path, upload.record(path))
-  // Merge the lists, because the periodic file maintenance may have added a holder, too.
-  const update = async (): Promise<void> => {
-    const node = await dataOrNull(client, path)
-    const record = decodeRecord(node?.data ?? null)
-    if (node === null || record === null) return
-    const holders = [...new Set([...record.holders, ...upload.holders])]
-    await client.setData(path, encodeRecord({ ...record, holders }), { version: node.stat.version })
-  }
+  const { id } = upload.ref
+  // The lists are merged, because a spare copy may have added a holder, too.
+  if (!isNew) return void (await changeHolders(client, id, (holders) => [...holders, ...upload.holders]))
+  const path = recordPath(id)
   try {
-    await untilAnswered(client, isNew ? create : update)
+    // A shared file belongs to no single task, so the `owner` in its record is the record's own path.
+    await untilAnswered(client, () => client.create(path, upload.record(path)))
   } catch (error) {
-    if (hasCode(error, 'BadVersion')) return writeRecord(client, upload, false)
-    if (!hasCode(error, isNew ? 'NodeExists' : 'NoNode')) throw error
+    if (!hasCode(error, 'NodeExists')) throw error
   }
 }

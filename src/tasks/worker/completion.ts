@@ -1,9 +1,13 @@
 // What a task and a batch have in common: the description of their run, and its successful end.
 import type { Zxid } from '../../base/zxid.ts'
 import type { Op } from '../../client/api.ts'
+import { originOf } from '../records/copy-terms.ts'
 import { isJobPart, type QueueEntry } from '../records/job-records.ts'
+import { withNeededInput } from '../records/rerun.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { doneRecord } from '../transitions.ts'
+import { holdersOf } from '../values/file-holders.ts'
+import { filesOf } from '../values/file-part.ts'
 import type { OutgoingValue, ValueLimit } from '../values/outgoing.ts'
 import type { Blame, BlamePlan } from './blame.ts'
 import { type FileRun, storeResult } from './file-handler.ts'
@@ -64,18 +68,24 @@ export async function completion(
   const hasFiles = sent.files.length > 0
   // The next task can start while the files are stored.
   if (hasFiles) run.releaseSlot()
-  // `near` lists the browsers that had the input's files. The last one added the task, so it is
-  // the preferred place for a second copy of the result's files.
-  const { value, ops, mayBecomeUnreachable } = hasFiles
-    ? await storeResult(run, sent, record.near?.at(-1))
-    : { value: sent.value(), ops: [], mayBecomeUnreachable: false }
+  // A second run would commit the handler's operations twice. The operations of a split do not
+  // count, because a batch runs again only with the items that it has kept.
+  const mayRerun = hasFiles && !run.also.some((op) => own.includes(op))
+  const { value, ops, places } = hasFiles
+    ? await storeResult(run, sent, originOf(record), mayRerun)
+    : { value: sent.value(), ops: [], places: [] }
   if (times) plan.onResult(handledAt - times.since, times.fetchedAt - times.since + queue.clock.now() - handledAt)
-  // If the result's files may become unreachable, keep the input so that the task can run again.
-  // Do not keep it if there are extra operations, because a rerun would commit them twice.
-  const keepsInput = mayBecomeUnreachable && own.length === 0
+  const inputHolders = mayRerun ? await holdersOf(queue.client, filesOf(record.value)) : []
+  const isInputOnlyHere = inputHolders.some(({ length }) => length < 2)
   const doneBy = isJobPart(run.entry) ? identityOf(run) : undefined
   return {
-    record: (before) => doneRecord(doneBy ? { ...before, doneBy } : before, by, value, keepsInput),
+    record: (before) =>
+      withNeededInput(
+        run.task.id,
+        doneRecord(doneBy ? { ...before, doneBy } : before, by, value, mayRerun),
+        places,
+        isInputOnlyHere,
+      ),
     also: [...own, ...ops],
     isResult: true,
   }

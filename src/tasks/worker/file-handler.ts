@@ -9,12 +9,15 @@ import { sleep } from '../../recipes/deadline.ts'
 import { untilGone } from '../../recipes/node-change.ts'
 import { untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
+import { copyResult } from '../queue/result-copies.ts'
+import { QueueFacts } from '../queue/task-report.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { lacksFiles, MISSING_FILE } from '../records/file-wait.ts'
-import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
+import type { ResultPlace } from '../records/rerun.ts'
+import { isTerminal, readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
 import type { TaskContext } from '../task-types.ts'
-import { failedOp, givenBackRecord, settleRun } from '../transitions.ts'
+import { failedOp, givenBackRecord, postponedRecord, settleRun, unstartedRecord } from '../transitions.ts'
 import type { FilePart } from '../values/file-part.ts'
 import { FileSteps, fetchValue, missingFileMessage, storeFor } from '../values/files.ts'
 import type { OutgoingValue } from '../values/outgoing.ts'
@@ -26,8 +29,8 @@ import { UnfitError } from './unfit-error.ts'
  * browsers' own storage, outside the log.
  *
  * If no open browser has an input file, the task should wait in the queue instead of occupying a
- * slot. So the worker returns the task with a delay. It does the same if its browser has no space
- * for the files. Neither case uses up a retry.
+ * slot. The dispatcher sees to that, but a holder may be online and yet unreachable. The worker then
+ * returns the task with a delay, as it does if it has no space. Neither case uses up a retry.
  *
  * A run's *lease* is the znode at `task.token.path` that assigns the attempt to this worker. The
  * task's *record* is its own znode.
@@ -40,16 +43,12 @@ export interface FileRun {
   readonly task: Pick<TaskContext, 'id' | 'worker' | 'token' | 'signal'>
 }
 
-/** A result whose files are stored in enough browsers. */
+/** A result whose files are stored. */
 export interface StoredResult {
   readonly value: Value
   /** Operations that must be committed together with the task's completion. */
   readonly ops: readonly Op[]
-  /**
-   * True if the result may become unreadable when tabs close: for some file, neither an always-on
-   * gateway nor the browser that added the task has a copy.
-   */
-  readonly mayBecomeUnreachable: boolean
+  readonly places: readonly ResultPlace[]
 }
 
 /**
@@ -57,12 +56,22 @@ export interface StoredResult {
  * browser has no space or cannot handle files now, the task returns to the queue for another
  * worker.
  */
-async function withoutBlame<T>(run: FileRun, files: Promise<T>): Promise<T> {
+async function withoutBlame<T>(run: FileRun, files: Promise<T>, returned: Returning['returned']): Promise<T> {
   try {
     return await files
   } catch (error) {
     if (hasCode(error, 'QuotaExceeded')) {
-      await giveBackAfter(run, `the worker had no room: ${error.message}`, run.task.signal, 0)
+      const { queue, paths, task } = run
+      const message = `${queue.device ?? 'the worker'} had no room: ${error.message}`
+      const workers = await new QueueFacts(queue, paths).workers()
+      // The dispatcher now avoids this worker, so the task needs no backoff if there is another.
+      const delay = workers.some(({ browser }) => browser !== queue.files?.browser) ? 1 : RETRY_AFTER
+      await giveBackAfter(
+        run,
+        { why: { name: MISSING_FILE, message, code: error.code }, delay, returned },
+        task.signal,
+        0,
+      )
       throw error
     }
     // Rethrow if the value itself is invalid, or the run has ended.
@@ -88,23 +97,30 @@ export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
     waiting = new AbortController()
     if (missing === undefined) return
     // If returning the task fails, or the file arrives first, the run continues.
-    giveBackAfter(run, missingFileMessage(missing), waiting.signal).catch(swallow())
+    const why = { name: MISSING_FILE, message: missingFileMessage(missing) }
+    giveBackAfter(run, { why, delay: RETRY_AFTER, returned: unstartedRecord }, waiting.signal).catch(swallow())
   }
   try {
-    return await withoutBlame(run, fetchValue(run.queue, value, { signal: run.task.signal, onWaiting }))
+    return await withoutBlame(
+      run,
+      fetchValue(run.queue, value, { signal: run.task.signal, onWaiting }),
+      unstartedRecord,
+    )
   } finally {
     waiting.abort()
   }
 }
 
 /**
- * Stores the files of a result in this browser, and copies them to a second one. The copy
- * preferably goes to `origin`, the browser that added the task.
+ * Stores the files of a result in this browser, and delivers them to `origin`, the browser that
+ * added the task. A spare copy follows the completion. It comes first only if the task may not run
+ * again, or if it is unknown where the result is awaited.
  */
 export async function storeResult(
   run: FileRun,
   sent: OutgoingValue,
   origin: string | undefined,
+  mayRerun: boolean,
 ): Promise<StoredResult> {
   const { queue, paths, task } = run
   const { client, random, device } = queue
@@ -112,31 +128,34 @@ export async function storeResult(
   const owner = paths.record(task.id)
   const uploads: Upload[] = []
   const dropAll = (): Promise<unknown> => Promise.all(uploads.map((upload) => upload.drop()))
-  // Store each file in this browser, and copy it to a second one. Until the task's completion
-  // refers to an upload, an ephemeral znode (its *reservation*) protects it from cleanup.
+  // Until the task's completion refers to an upload, its reservation protects it from cleanup.
   const storing = new FileSteps(sent.files).each(task.signal, async (at, { signal }) => {
     const upload = await Upload.store(parts, sent.files[at]?.content as FileContent, { signal })
     uploads[at] = upload
-    await upload.copy({ signal, prefer: origin === undefined ? [] : [origin] })
+    const prefer = origin === undefined ? [] : [origin]
+    if (!mayRerun || origin === undefined || !upload.mayCopyLater) await upload.copy({ signal, prefer })
+    else if (!upload.holders.includes(origin)) await upload.copy({ signal, prefer, purpose: 'delivery' })
   })
   storing.catch(dropAll)
-  await withoutBlame(run, storing)
+  await withoutBlame(run, storing, givenBackRecord)
   const value = sent.value(
     uploads.map(({ ref }) => ref),
     device,
   )
-  const dropUnlessWritten = async (): Promise<void> => {
+  const dropOrCopy = async (): Promise<void> => {
     const record = readRecord((await readNode(client, owner))?.data ?? null)
     if (record === null || !equalBytes(record.value.bytes, value.bytes)) await dropAll()
+    else if (uploads.some(({ holders }) => holders.length === 1))
+      await copyResult(queue, paths, { id: task.id, record })
   }
   // Once the lease is gone, the run has either completed the task or lost it. Then delete the
   // uploads, unless the task's record refers to them. If the session ends first, their reservations
-  // end with it.
-  untilGone(client, task.token.path).then(dropUnlessWritten).catch(swallow())
+  // end with it, and file maintenance makes the copies.
+  untilGone(client, task.token.path).then(dropOrCopy).catch(swallow())
   return {
     value,
     ops: uploads.flatMap((upload) => upload.ownedBy(owner)),
-    mayBecomeUnreachable: uploads.some(({ isLasting, holders }) => !isLasting && !holders.includes(origin ?? '')),
+    places: uploads,
   }
 }
 
@@ -151,21 +170,28 @@ const WAIT_FOR_FILE = 5000
 const RETRY_AFTER = 2000
 const RETRY_AFTER_MAX = 30_000
 
-/** Returns the record of a task that is requeued with a backoff, with `message` as the reason. */
-function waitingRecord(record: TaskRecord, message: string): TaskRecord {
-  const delay = lacksFiles(record) ? backoff(record.delay, 1, RETRY_AFTER_MAX) : RETRY_AFTER
-  const returned = givenBackRecord(record, delay)
-  return isTerminal(returned) ? returned : { ...returned, failure: { name: MISSING_FILE, message } }
+/** How a task returns to the queue. */
+interface Returning {
+  readonly why: TaskFailure
+  /** The delay in milliseconds, unless the task has just been returned for its files before. */
+  readonly delay: number
+  /** Counts the lease as an attempt, or as one that has not started. */
+  readonly returned: (record: TaskRecord) => TaskRecord
+}
+
+function waitingRecord(record: TaskRecord, { why, delay, returned }: Returning): TaskRecord {
+  const next = lacksFiles(record) ? Math.max(RETRY_AFTER, backoff(record.delay, 1, RETRY_AFTER_MAX)) : delay
+  return postponedRecord(returned(record), next, why)
 }
 
 /**
  * Returns the task to the queue after `wait` milliseconds, or after half its timeout if that is
- * shorter, unless the signal aborts first. `why` describes what is missing. The run then sees its
- * lease deleted, as if the dispatcher had revoked it.
+ * shorter, unless the signal aborts first. The run then sees its lease deleted, as if
+ * the dispatcher had revoked it.
  */
 async function giveBackAfter(
   { queue: { client, clock }, paths, task: { id, worker, token } }: FileRun,
-  why: string,
+  returning: Returning,
   signal: AbortSignal,
   wait: number = WAIT_FOR_FILE,
 ): Promise<void> {
@@ -182,7 +208,7 @@ async function giveBackAfter(
       await sleep(clock, record.timeout > 0 ? Math.min(wait, record.timeout / 2) : wait, signal)
     }
     // One transaction deletes the lease (operation 0) and writes the record.
-    const returned = settleRun(paths, lease, node.stat.version, waitingRecord(record, why), [])
+    const returned = settleRun(paths, lease, node.stat.version, waitingRecord(record, returning), [])
     try {
       // While disconnected, the transaction stays queued. If the file arrives meanwhile, the signal
       // cancels it, and the run keeps its task.

@@ -122,8 +122,8 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     '../tasks/shared-files',
     'a task that is done can run again although it has committed operations',
     '../tasks/worker/completion',
-    'mayBecomeUnreachable && own.length === 0',
-    'mayBecomeUnreachable',
+    'hasFiles && !run.also.some((op) => own.includes(op))',
+    'hasFiles',
   ),
   broken(
     'half-a-file-is-found',

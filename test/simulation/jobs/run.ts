@@ -9,7 +9,7 @@ import { Browser } from '../../unit/files/stage.ts'
 import type { Tab } from '../../unit/recipes/tabs.ts'
 import { QueueTabs } from '../../unit/tasks/queue-tabs.ts'
 import type { FilesReport } from '../files/run.ts'
-import { RELEASE_0_3, RELEASE_0_4, type Release, TODAY } from '../tasks/releases.ts'
+import { RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, type Release, TODAY } from '../tasks/releases.ts'
 import { Violation } from '../violation.ts'
 
 interface Plan {
@@ -106,7 +106,7 @@ export class JobsRun {
         this.#endings.push(ending)
       }
       if (this.#is(0.12)) await this.#crash()
-      if (this.#is(0.015)) await this.#work(RELEASE_0_4)
+      if (this.#is(0.015)) await this.#work(this.#pick([RELEASE_0_4, RELEASE_0_5]))
       if (this.#is(0.2))
         this.#collect(reader).catch((error: unknown) => {
           this.#violation ??= error
@@ -191,7 +191,7 @@ export class JobsRun {
   }
 
   async #dispatch(): Promise<void> {
-    const release = this.#is(0.4) ? this.#pick([RELEASE_0_3, RELEASE_0_4]) : TODAY
+    const release = this.#is(0.4) ? this.#pick([RELEASE_0_3, RELEASE_0_4, RELEASE_0_5]) : TODAY
     this.#count(release === TODAY ? 'dispatcher' : 'previous dispatcher')
     const tab = await this.#tabs.open(SESSION, true, release.Client)
     const dispatcher = new release.Dispatcher(release.watchQueues(tab), { onProblem: () => undefined })

@@ -157,7 +157,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
   tail(
     'tail-to-the-slow',
     'a slow worker gets one of the last tasks',
-    edit('dispatcher/tail', 'if (duration <= SLACK ||', 'if (duration >= 0 ||'),
+    edit('dispatcher/tail', 'return duration > SLACK &&', 'return false &&'),
   ),
   tail(
     'tail-waits-for-the-overdue',

@@ -77,18 +77,15 @@ it('the progress of a file never goes back, also if another browser comes while 
   expect(done.at(-1)).toBe(size)
 })
 
-it('a full browser gets no copy; if all are full, the file is refused immediately with the shortfall', async () => {
+it('a full browser gets no copy; if all are full, the file has one copy', async () => {
   connect(0, 1)
   connect(0, 2)
   browsers[1].store.free = PIECE
   const ref = await add(pages[0], 2 * PIECE)
   expect(await holdersOf(ref)).toEqual(['b1', 'b3'])
   browsers[2].store.free = PIECE
-  await expect(tabs.until(pages[0].host.keep(new Blob([contentOf(5 * PIECE)]), OWNER))).rejects.toMatchObject({
-    code: 'QuotaExceeded',
-    message: expect.stringContaining('2.1 MB are missing'),
-  })
-  expect(browsers.map(({ store }) => store.files.size)).toEqual([1, 0, 1])
+  expect(await holdersOf(await add(pages[0], 5 * PIECE, '/tasks/t2'))).toEqual(['b1'])
+  expect(browsers.map(({ store }) => store.files.size)).toEqual([2, 0, 1])
 })
 
 it('the next piece is requested only when one is stored, however slow the disk is', async () => {
@@ -227,7 +224,7 @@ it('nothing is copied when a holder reloads, and a new copy is made when a holde
   reloaded.host.close()
   reloaded.expire()
   await tabs.pass(90_000)
-  expect(await holdersOf(ref)).toEqual(['b1', at === 1 ? 'b3' : 'b2'])
+  expect(await holdersOf(ref)).toEqual([at === 1 ? 'b3' : 'b2', 'b1'])
   expect(browsers[at === 1 ? 2 : 1].store.files.size).toBe(1)
 })
 
@@ -254,7 +251,7 @@ it('a browser that has gone is not waited for, and the files are copied when ano
   connect(0, 2)
   pages[2].host.startMaintenance()
   await tabs.pass(22_000)
-  for (const ref of [first, ...photos]) expect(await holdersOf(ref)).toEqual(['b1', 'b3'])
+  for (const ref of [first, ...photos]) expect(await holdersOf(ref)).toEqual(['b3', 'b1'])
 })
 
 it('a file is fetched once if two tabs of a browser open it', async () => {

@@ -22,6 +22,8 @@ export class Browser {
   readonly store = memoryStore()
   /** The members whose links its tabs have closed because of wrong bytes, and why. */
   readonly blamed: string[] = []
+  /** The members that its tabs have reported as full. */
+  readonly full: ReplicaId[] = []
   /** The zxid that its replicas have applied. While it grows, transfers pause. */
   applied = (): number => 0
   readonly #tabs: Tabs
@@ -50,6 +52,7 @@ export class Browser {
       clock: tab.clock,
       random: tab.random,
       blame: (peer, reason) => this.blamed.push(`${peer}: ${reason}`),
+      onFull: (peer) => this.full.push(peer),
       need: (peers) => {
         needed = peers
       },

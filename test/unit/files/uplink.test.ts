@@ -86,3 +86,25 @@ it('requests and small files overtake queued pieces', async () => {
   await world.run(5000)
   expect(lengths).toEqual([PIECE, 50, 100_000, PIECE])
 })
+
+it('a spare copy leaves a busy uplink to another link, and fills it afterwards', async () => {
+  const { world, links } = open()
+  const [spare, wanted] = links
+  for (let tag = 0; tag < 60; tag++) spare.sender.push(new Uint8Array(PIECE), tag, { state: 'yielding' })
+  await world.run(3000)
+  void wanted.send(40)
+  const timeOf = (pieces: number): number => (pieces * PIECE * 1.08) / 2500
+  await world.run(60_000, () => wanted.lengths.length === 40)
+  expect(world.now - 3000).toBeLessThan(1.15 * timeOf(40))
+  await world.run(60_000, () => spare.lengths.length === 60)
+  expect(world.now).toBeLessThan(1.15 * timeOf(100))
+})
+
+it('a wanted piece overtakes the spare ones of its link, even shorter ones', async () => {
+  const { world, links } = open()
+  const [{ sender, lengths }] = links
+  for (const tag of [1, 2]) sender.push(new Uint8Array(200_000), tag, { state: 'yielding' })
+  sender.push(new Uint8Array(PIECE))
+  await world.run(5000)
+  expect(lengths).toEqual([200_000, PIECE, 200_000])
+})

@@ -50,6 +50,7 @@ testOptions<QueueTab>(
         dedup: 'object',
         signal: 'signal',
         onProgress: 'function',
+        waitForCopy: 'flag',
       },
       {
         'queue.add': (options, { queue }) => queue.add('double', 1, options),
@@ -57,12 +58,17 @@ testOptions<QueueTab>(
         'queue.schedule': (options, { queue }) => queue.schedule('s', times, { name: 'double', input: 1, options }),
       },
     ),
+    'the options of addAll': about<Pick<AddOptions, 'waitForCopy'>, QueueTab>(
+      { waitForCopy: 'flag' },
+      { 'queue.addAll': (options, { queue }) => queue.addAll([job], options) },
+    ),
     MapOptions: about<Omit<MapOptions, 'shared'>, QueueTab>(
       {
         id: 'text',
         keepFor: 'number',
         batches: 'flag',
         readAhead: 'number',
+        waitForCopy: 'flag',
         priority: 'number',
         retry: 'amount',
         maxCrashes: 'number',

@@ -1,6 +1,7 @@
 import { childrenOf } from '../../../src/recipes/nodes.ts'
 import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks } from '../../../src/tasks/task-types.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 import type { Release } from '../../simulation/tasks/releases.ts'
 import { Browser, type FileTab, link } from '../files/stage.ts'
 import { QueueTabs } from './queue-tabs.ts'
@@ -19,7 +20,12 @@ export class FileQueueTabs extends QueueTabs {
 
   async page(options: TaskQueueOptions<AnyTasks> = {}, of = this.browser, release?: Release): Promise<FilePage> {
     const tab = await of.tab(release)
-    const context = { ...tab, files: tab.host, device: of === this.browser ? undefined : `device ${of.name}` }
+    const context = {
+      ...tab,
+      extras: release?.LOADED_EXTRAS ?? LOADED_EXTRAS,
+      files: tab.host,
+      device: of === this.browser ? undefined : `device ${of.name}`,
+    }
     return { tab, queue: new (release?.TaskQueue ?? TaskQueue)<AnyTasks>(context, 'q', options) }
   }
 

@@ -300,7 +300,7 @@ describe('adding and ending', () => {
   test('items whose second copy found no room still run', async () => {
     await tabs.until(here.queue.worker({ run: (file: Blob) => sleep(3000).then(() => file.size) }, { slots: 2 }))
     const copy = vi.spyOn(here.tab.host, 'copy').mockRejectedValue(noRoom(1))
-    expect(await tabs.codeOf((await map(photos(4))).added)).toBe('QuotaExceeded')
+    expect(await tabs.codeOf((await map(photos(4))).added)).toBe('resolved')
     copy.mockRestore()
     expect(await tabs.until((await map(photos(4))).result())).toEqual([1, 1, 1, 1])
   })

@@ -50,6 +50,7 @@ test('short items share tasks, and any page gets each result once, and all in or
     failed: 0,
     cancelled: 0,
     collected: 0,
+    onlyHere: 0,
     inputs: 'stored',
     by: [{ id: tabs.browser.name, device: null, isGuest: false, done: 5000 }],
   })

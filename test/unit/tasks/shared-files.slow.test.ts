@@ -121,7 +121,7 @@ test('add needs no copy of a task that is done, and a task with an id or a signa
   expect(ran).toEqual(['free'])
 })
 
-test('a task that has started early is cancelled if its copy is refused', async () => {
+test('a task that has started early continues with one copy if the other browser is full', async () => {
   const { here, there, unblock } = await slowCopies()
   let id = ''
   await tabs.until(here.queue.worker({ work: (_, context) => new Promise(() => (id = context.id)) }))
@@ -129,8 +129,8 @@ test('a task that has started early is cancelled if its copy is refused', async 
   await tabs.pass(1000)
   there.store.free = 0
   unblock()
-  expect(await tabs.codeOf(adding)).toBe('QuotaExceeded')
-  expect(await tabs.until(here.queue.handle('work', id).state())).toBe('cancelled')
+  expect(await tabs.codeOf(adding)).toBe('resolved')
+  expect(await tabs.until(here.queue.handle('work', id).report())).toMatchObject({ state: 'running', copies: 1 })
 })
 
 test('an ordered group runs files and texts in the order of the calls, and other groups do not wait', async () => {

@@ -1,0 +1,54 @@
+// Further devices never make a job worse, in virtual time.
+import { expect, test } from 'vitest'
+import { cases, fc } from '../../fixtures/fast-check.ts'
+import { expectedOf } from '../../simulation/devices/household.ts'
+import { compare, SCENE, type Scene } from '../../simulation/devices/scenes.ts'
+import { RELEASE_0_5, type Release, TODAY } from '../../simulation/tasks/releases.ts'
+
+async function check(scene: Scene, release: Release = TODAY): ReturnType<typeof compare> {
+  const found = await compare(scene, release)
+  expect(found.alone.results).toEqual(expectedOf(scene.work))
+  expect(found.together.results).toEqual(found.alone.results)
+  expect(found.together.took).toBeLessThanOrEqual(found.bound)
+  return found
+}
+
+const PHOTOS = { items: 24, inputBytes: 600_000, resultBytes: 200_000, ms: 700 }
+const PHONE = { role: 'working', speed: 1, mbit: 2, space: 1e9, fate: 'staying', when: 0 } as const
+
+test('a job has the same results beside other devices, within the bound', { timeout: 1_800_000 }, async () => {
+  const property = fc.asyncProperty(SCENE, async (scene) => void (await check(scene)))
+  await fc.assert(property, { numRuns: cases({ ci: 16, nightly: 300 }), endOnFailure: true })
+})
+
+test('release 0.5 does not have that property', { timeout: 600_000 }, async () => {
+  const members = SCENE.filter(({ visitors }) => visitors.every(({ role }) => role !== 'guest'))
+  const property = fc.asyncProperty(members, async (scene) => void (await check(scene, RELEASE_0_5)))
+  const { errorInstance } = await fc.check(property, { seed: 1, numRuns: 16, endOnFailure: true })
+  expect(String(errorInstance)).toMatch(/less than or equal|no room|incomplete/)
+})
+
+test.each([
+  ['an idle phone on a slow line', PHOTOS, { role: 'idle' }],
+  ['a phone without space', PHOTOS, { space: 0, mbit: 50 }],
+  ['a phone that takes long to return a result', { ...PHOTOS, inputBytes: 0, resultBytes: 600_000 }, { mbit: 1 }],
+] as const)('%s costs no more than 15 %', async (_, work, phone) => {
+  const { alone, together } = await check({ work, visitors: [{ ...PHONE, ...phone }] })
+  expect(together.took / alone.took).toBeLessThan(1.15)
+})
+
+test('a phone without space for results does not run one item after the other in vain', async () => {
+  const { together } = await check({ work: { ...PHOTOS, inputBytes: 0 }, visitors: [{ ...PHONE, space: 0 }] })
+  expect(together.runs[1]).toBeLessThanOrEqual(2)
+})
+
+test('a guest on a slow line gets no further item that it would return too late', async () => {
+  const work = { items: 36, inputBytes: 1_200_000, resultBytes: 5000, ms: 20 }
+  const { together } = await check({ work, visitors: [{ ...PHONE, role: 'guest', mbit: 8 }] })
+  expect(together.runs[1]).toBeLessThanOrEqual(2)
+})
+
+test('an equal device on a fast line nearly halves the time', async () => {
+  const { alone, together } = await check({ work: { ...PHOTOS, items: 40 }, visitors: [{ ...PHONE, mbit: 50 }] })
+  expect(together.took / alone.took).toBeLessThan(0.6)
+})
