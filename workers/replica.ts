@@ -3,6 +3,7 @@ import { setDebugSink } from '../src/base/debug.ts'
 import { ElapsedTime } from '../src/base/elapsed-time.ts'
 import { replicaLock } from '../src/base/liveness-locks.ts'
 import type { Clock } from '../src/client/clock.ts'
+import { directPorts } from '../src/client/direct-ports.ts'
 import { multiPacket } from '../src/client/multi-packet.ts'
 import { portPipe } from '../src/client/port-pipe.ts'
 import { browserFiles } from '../src/files/browser-store.ts'
@@ -11,7 +12,7 @@ import { bootstrapLog, demandReadable, votersOfEntry as votersOf } from '../src/
 import { makeFirstLog, makeMovedLog } from '../src/replica/service/first-log.ts'
 import { answering } from '../src/replica/service/reply.ts'
 import { Service } from '../src/replica/service/service.ts'
-import type { WaitNotice } from '../src/replica/service/service-api.ts'
+import type { EventMessage, WaitNotice } from '../src/replica/service/service-api.ts'
 import { isUnused } from '../src/replica/service/unused-ensemble.ts'
 import { workerPlatform } from '../src/replica/service/worker-platform.ts'
 import { Server } from '../src/sessions/server.ts'
@@ -39,10 +40,10 @@ const random = (into: Uint8Array<ArrayBuffer>) => crypto.getRandomValues(into)
 const dispatcher = new LeadersDispatcher({ clock, random, wallTime: () => Date.now() })
 
 /**
- * Tells the page why `start` is taking long. Comlink ignores this message, because it is not in
- * Comlink's format.
+ * Sends the page an event, or the reason why `start` is taking long. Comlink ignores these messages,
+ * because they are not in its format.
  */
-const tellPage = (notice: WaitNotice): void => postMessage(notice)
+const tellPage = (message: WaitNotice | EventMessage): void => postMessage(message)
 
 // A worker cannot read the debug switch in `localStorage`, so the page sends it as its first message.
 addEventListener(
@@ -69,6 +70,8 @@ function onRead(bytes: number): void {
   toldAt = now
   tellPage({ bytesRead })
 }
+
+const directPort = directPorts(self)
 
 const service = new Service({
   claim: async ({ ensemble: name, create, join, known = false, fork = false, move, linkKey }) => {
@@ -104,8 +107,9 @@ const service = new Service({
       lastRequests: (ephemerals, read) => returnTasks(ephemerals, read).map(multiPacket),
       nodeToBringWith: recordOfLease,
     }),
+  post: (event) => tellPage({ event }),
   platform: workerPlatform,
-  pipe: portPipe,
+  pipe: (port) => portPipe(typeof port === 'number' ? directPort(port) : port),
   locks: navigator.locks,
   files: (context) => new ReplicaFiles(context, { ...browserFiles(context.ensemble, context.former), clock, random }),
   exit: () => close(),

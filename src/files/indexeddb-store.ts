@@ -1,6 +1,7 @@
-import { type IDBPDatabase, openDB } from 'idb'
+import { type IDBPDatabase, type IDBPTransaction, openDB } from 'idb'
 import { KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
+import { oneAtATime, retryAborted, transact } from '../base/transactions.ts'
 import { pieceCount } from './pieces.ts'
 import { type Draft, type FileStore, type HeldFile, noRoom, type StoredFile } from './store.ts'
 
@@ -37,16 +38,27 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
     }
     return opened
   }
+  const schedule = oneAtATime()
+  /** Runs one transaction at a time, because a reload during two can lock the database in WebKit. */
+  const inTurn = <Mode extends IDBTransactionMode, T>(
+    mode: Mode,
+    act: (tx: IDBPTransaction<unknown, string[], Mode>) => Promise<T>,
+  ): Promise<T> =>
+    schedule(async () => {
+      const db = await retryAborted(open)
+      return transact(() => db.transaction(['files', 'pieces'], mode), act)
+    })
   const ofPiece = (id: string, index: number): IDBValidKey => [id, index]
   /** The key range of all pieces of a file. In IndexedDB keys, arrays sort after all numbers. */
   const allOf = (id: string): IDBKeyRange => IDBKeyRange.bound([id], [id, []])
-  const entryOf = async (id: string): Promise<FileEntry | undefined> => (await open()).get('files', id)
+  const entryOf = (id: string): Promise<FileEntry | undefined> =>
+    inTurn('readonly', (tx) => tx.objectStore('files').get(id))
   const pieceOf = async (id: string, index: number): Promise<Uint8Array<ArrayBuffer>> =>
-    new Uint8Array((await (await open()).get('pieces', ofPiece(id, index))) ?? 0)
+    new Uint8Array((await inTurn('readonly', (tx) => tx.objectStore('pieces').get(ofPiece(id, index)))) ?? 0)
 
   const put = async (store: 'files' | 'pieces', value: unknown, key: IDBValidKey): Promise<void> => {
     try {
-      await (await open()).put(store, value, key)
+      await inTurn('readwrite', (tx) => tx.objectStore(store).put(value, key))
     } catch (error) {
       if ((error as { readonly name?: unknown }).name === 'QuotaExceededError') throw noRoom(0)
       throw new KeeperError('StorageFailed', `A file could not be stored: ${String(error)}`, { cause: error })
@@ -74,7 +86,7 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
     },
     // Starts or resumes writing a file. Rejects with QuotaExceeded (`noRoom`) if it does not fit.
     async draft(id, size): Promise<Draft> {
-      const had = await (await open()).count('pieces', allOf(id))
+      const had = await inTurn('readonly', (tx) => tx.objectStore('pieces').count(allOf(id)))
       const missing = size - had * LIMITS.filePieceBytes - (await room())
       if (missing > 0) throw noRoom(missing)
       await put('files', { size, digests: null } satisfies FileEntry, id)
@@ -87,17 +99,16 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
       }
     },
     async remove(id) {
-      const change = (await open()).transaction(['files', 'pieces'], 'readwrite')
-      await Promise.all([
-        change.objectStore('files').delete(id),
-        change.objectStore('pieces').delete(allOf(id)),
-        change.done,
-      ])
+      await inTurn('readwrite', (tx) =>
+        Promise.all([tx.objectStore('files').delete(id), tx.objectStore('pieces').delete(allOf(id))]),
+      )
     },
     async list(): Promise<readonly HeldFile[]> {
       // One transaction, so that no file is removed between reading the keys and the sizes.
-      const files = (await open()).transaction('files').store
-      const [ids, entries] = await Promise.all([files.getAllKeys(), files.getAll() as Promise<FileEntry[]>])
+      const [ids, entries] = await inTurn('readonly', (tx) => {
+        const files = tx.objectStore('files')
+        return Promise.all([files.getAllKeys(), files.getAll() as Promise<FileEntry[]>])
+      })
       return ids.map((id, i) => ({ id: String(id), bytes: entries[i]?.size ?? 0 }))
     },
     room,

@@ -1,7 +1,7 @@
 import { swallow } from '../base/debug.ts'
 import type { EnsembleId } from '../base/ids.ts'
 import { deleteDatabase } from '../storage/database.ts'
-import { answered, journalsOf, OPFS } from '../storage/journal-files.ts'
+import { answered, journalsOf, OPFS, root } from '../storage/journal-files.ts'
 import { bootstrapLock, identityOf } from '../storage/names.ts'
 import { changesDatabase } from './changes-database.ts'
 
@@ -44,13 +44,14 @@ export function deleteAll(name: string): Promise<void> {
 }
 
 async function removeFolder(ensemble: EnsembleId): Promise<void> {
+  // Without an origin private file system, as in a private window, the files are in IndexedDB.
+  const top = await root().catch(swallow())
+  if (top === undefined) return
   try {
-    const folder = await (await navigator.storage.getDirectory()).getDirectoryHandle(FILES)
+    const folder = await top.getDirectoryHandle(FILES)
     await folder.removeEntry(ensemble, { recursive: true })
   } catch (error) {
-    // These two errors mean that there are no files, or that this browser stores them in IndexedDB.
-    if (!(error instanceof DOMException && (error.name === 'NotFoundError' || error.name === 'SecurityError')))
-      throw error
+    if (!(error instanceof DOMException && error.name === 'NotFoundError')) throw error
   }
 }
 

@@ -4,7 +4,6 @@ import { TIMES } from '../base/limits.ts'
 import { configOf, configZxid } from '../zab/history.ts'
 import { amVoter, type Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
-import { after } from './service/worker-platform.ts'
 
 /**
  * True if the ensemble needs this replica a moment longer: it leads, or its leader has yet to
@@ -70,16 +69,3 @@ export function closedOrLate(platform: Platform, closed: Promise<void>): Promise
     closed.then(end, end)
   })
 }
-
-/**
- * After a write has failed, the browser may take this many milliseconds to report that it has
- * closed the database.
- */
-const CLOSE_EVENT_MS = 500
-
-/** After a storage failure, resolves with whether the browser has closed the log's database. */
-export const wasClosed = (platform: Platform, closed: Promise<void> | undefined): Promise<boolean> =>
-  new Promise((resolve) => {
-    void closed?.then(() => resolve(true))
-    after(platform, CLOSE_EVENT_MS, () => resolve(false))
-  })

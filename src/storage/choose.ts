@@ -6,6 +6,7 @@
 // one's data. The *journal* is a file with the newest entries, which are not in IndexedDB yet.
 import { swallow } from '../base/debug.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
+import { transact } from '../base/transactions.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
 import type { ClaimOptions } from './claim.ts'
@@ -192,9 +193,14 @@ async function readUnlessUsed(
   isUsed: (first: readonly Entry[]) => boolean,
 ): Promise<Recovered | null | undefined> {
   try {
-    const state = await db.get('state', 'state')
-    if ((state?.snapshotChunks ?? 0) > 0) return undefined
-    const first = await db.getAll('log', null, FIRST_RECORDS)
+    const first = await transact(
+      () => db.transaction(['state', 'log']),
+      async (tx) => {
+        const state = await tx.objectStore('state').get('state')
+        return state?.snapshotChunks ? null : tx.objectStore('log').getAll(null, FIRST_RECORDS)
+      },
+    )
+    if (first === null) return undefined
     const entries = first.flatMap((record) => recordEntries((record.last - record.count + 1) as Zxid, record) ?? [])
     if (isUsed(entries)) return undefined
     const log = await readAndClose(db, { demandReadable }, journals)

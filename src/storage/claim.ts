@@ -120,11 +120,8 @@ export interface Claim {
    */
   readonly joinsUnused: boolean
   readonly browser: string
-  /**
-   * Resolves if the browser itself closes the log's database. That does not necessarily mean that
-   * the data was deleted.
-   */
-  readonly closed: Promise<void>
+  /** False after a failure that opening the log again cannot fix: a takeover or a full disk. */
+  mayReopen(): boolean
   /** Closes the log, then releases the identity's lock. */
   release(): Promise<void>
   /** Closes the log, deletes it together with the identity, then releases the lock. */

@@ -1,6 +1,7 @@
 import { wrap } from 'idb'
 import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
+import { retryAborted, transact } from '../base/transactions.ts'
 import { identityOf } from './names.ts'
 import { CLAIMS_PER_SCHEMA, type Database, SCHEMA_VERSION } from './schema.ts'
 
@@ -11,6 +12,8 @@ import { CLAIMS_PER_SCHEMA, type Database, SCHEMA_VERSION } from './schema.ts'
 const BLOCKED_MS = 5000
 /** How long to wait for any response from the browser, in milliseconds. */
 const SILENT_MS = 30_000
+
+const LOCKED = `it is locked, because another page has kept it open for ${BLOCKED_MS} ms; close it. In Safari that can be this tab before a reload: close the tab, and open a new one`
 
 export const storageFailed = (message: string, cause?: unknown): KeeperError =>
   cause instanceof KeeperError ? cause : new KeeperError('StorageFailed', message, { cause })
@@ -46,7 +49,7 @@ function settled<T>(request: IDBOpenDBRequest, name: string, late: (value: T) =>
     const silent = setTimeout(() => giveUp(`the browser has not answered for ${SILENT_MS} ms`), SILENT_MS)
     let blocked: ReturnType<typeof setTimeout> | undefined
     request.onblocked = () => {
-      blocked ??= setTimeout(() => giveUp(`another page has kept it open for ${BLOCKED_MS} ms; close it`), BLOCKED_MS)
+      blocked ??= setTimeout(() => giveUp(LOCKED), BLOCKED_MS)
     }
     request.onsuccess = () => {
       if (isOver) return late(request.result as T)
@@ -68,11 +71,13 @@ function settled<T>(request: IDBOpenDBRequest, name: string, late: (value: T) =>
  * has a newer schema.
  */
 export async function openDatabase(databases: IDBFactory, name: string): Promise<Database> {
-  const request = databases.open(name)
-  request.onupgradeneeded = () => {
-    for (const store of ['identity', 'state', 'log', 'snapshot']) request.result.createObjectStore(store)
-  }
-  const database = await connection(request, name)
+  const database = await retryAborted(() => {
+    const request = databases.open(name)
+    request.onupgradeneeded = () => {
+      for (const store of ['identity', 'state', 'log', 'snapshot']) request.result.createObjectStore(store)
+    }
+    return connection(request, name)
+  })
   // The IndexedDB version number is `schema * CLAIMS_PER_SCHEMA`, plus the number of times that the
   // database has been claimed under that schema (see `claimDatabase`).
   const schema = Math.floor(database.version / CLAIMS_PER_SCHEMA)
@@ -109,47 +114,23 @@ export async function deleteDatabase(databases: IDBFactory, name: string): Promi
   await settled<unknown>(databases.deleteDatabase(name), name, () => {})
 }
 
-/** An IDBFactory, and a promise that resolves when the browser closes a connection made with it. */
-export interface WatchedDatabases {
-  readonly databases: IDBFactory
-  readonly closed: Promise<void>
-}
-
-/**
- * Wraps an IDBFactory to detect when the browser itself closes a connection. It does that when it
- * deletes the site's data. Safari also does it to background pages, without deleting anything.
- */
-export function watchClosing(databases: IDBFactory): WatchedDatabases {
-  let tell = (): void => {}
-  const closed = new Promise<void>((resolve) => {
-    tell = resolve
-  })
-  const open: IDBFactory['open'] = (name, version) => {
-    const request = databases.open(name, version)
-    request.addEventListener('success', () => request.result.addEventListener('close', () => tell()))
-    return request
-  }
-  const all: IDBFactory = {
-    open,
-    deleteDatabase: (name) => databases.deleteDatabase(name),
-    databases: () => databases.databases(),
-    cmp: (a, b) => databases.cmp(a, b),
-  }
-  return { databases: all, closed }
-}
-
 /**
  * Returns the random id of this browser profile, generated on first use. All replicas of the
  * profile are one failure domain.
  */
 export async function browserId(databases: IDBFactory, name: string): Promise<string> {
-  const request = databases.open(name, 1)
-  request.onupgradeneeded = () => {
-    request.result.createObjectStore('browser').put(crypto.randomUUID(), 'id')
-  }
-  const database = await settled<IDBDatabase>(request, name, (late) => late.close())
+  const database = await retryAborted(() => {
+    const request = databases.open(name, 1)
+    request.onupgradeneeded = () => {
+      request.result.createObjectStore('browser').put(crypto.randomUUID(), 'id')
+    }
+    return settled<IDBDatabase>(request, name, (late) => late.close())
+  })
   try {
-    const id: unknown = await wrap(database).get('browser', 'id')
+    const id: unknown = await transact(
+      () => wrap(database).transaction('browser'),
+      ({ store }) => store.get('id'),
+    )
     if (typeof id !== 'string') throw storageFailed(`database ${name} holds no id`)
     return id
   } finally {

@@ -7,12 +7,15 @@
 import { unwrap } from 'idb'
 import { free, owned } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
+import { isWebKit } from '../base/engine.ts'
 import type { KeeperError } from '../base/errors.ts'
+import { retryAborted, transact } from '../base/transactions.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
 import { checksum } from './checksum.ts'
 import { keepCopy } from './copies.ts'
-import { claimDatabase, openDatabase, storageFailed } from './database.ts'
+import { openDatabase, storageFailed } from './database.ts'
+import { type Fence, type Fencing, fenceByMark, fenceByVersion } from './fencing.ts'
 import { GroupCommit, type Write } from './group-commit.ts'
 import { movingChanges, withTail } from './journal.ts'
 import { type JournalFiles, OPFS } from './journal-files.ts'
@@ -23,7 +26,6 @@ import {
   dropTorn,
   logRecord,
   type ReadOptions,
-  raiseIncarnation,
   readLog,
   readTail,
   recordEntries,
@@ -34,9 +36,14 @@ import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 export interface OpenedLog {
   readonly log: TxnLog
   readonly recovered: Recovered
+  /** False after a failure that opening the log again cannot fix: a takeover or a full disk. */
+  mayReopen(): boolean
 }
 
-export interface OpenOptions extends JournalOptions, Pick<ReadOptions, 'onRead'> {}
+export interface OpenOptions extends JournalOptions, Pick<ReadOptions, 'onRead'> {
+  /** Default: `fenceByMark` in WebKit, and `fenceByVersion` elsewhere. */
+  readonly fencing?: Fencing
+}
 
 export interface JournalOptions {
   /** Where the write-ahead journal is stored. Default: the origin private file system (OPFS). */
@@ -46,6 +53,8 @@ export interface JournalOptions {
    */
   allowsJournal?(entry: Entry): boolean
 }
+
+const TAKEN_OVER = 'another worker has taken over this log, or it is being deleted'
 
 const after = (ms: number, act: () => void): (() => void) => {
   const timer = setTimeout(act, ms)
@@ -64,37 +73,39 @@ const after = (ms: number, act: () => void): (() => void) => {
  * So neither the replica's first handshake nor its first vote reports anything that a crash could
  * undo.
  */
-export async function openIndexedDbLog(
+export function openIndexedDbLog(
   databases: IDBFactory,
   name: string,
   secretTag: string | null = null,
   options: OpenOptions = {},
 ): Promise<OpenedLog | null> {
-  let db = await openDatabase(databases, name)
-  try {
-    const identity = await readIdentity(db)
-    db = await claimDatabase(databases, db)
-    const found = identity === undefined ? null : await openClaimed(databases, db, secretTag, options)
-    if (found === null) db.close()
-    return found
-  } catch (error) {
-    db.close()
-    throw error
-  }
+  const { fencing = isWebKit() ? fenceByMark : fenceByVersion, journals = OPFS } = options
+  return retryAborted(async () => {
+    let db = await openDatabase(databases, name)
+    let found: OpenedLog | null = null
+    try {
+      const identity = await readIdentity(db)
+      if (identity === undefined) return null
+      const claimed = await fencing(db, { databases, journals, identity, secretTag })
+      db = claimed.db
+      found = await openClaimed(databases, db, claimed.fence, options)
+      return found
+    } finally {
+      if (found === null) db.close()
+    }
+  })
 }
 
 async function openClaimed(
   databases: IDBFactory,
   db: Database,
-  secretTag: string | null,
+  fence: Fence,
   { journals = OPFS, allowsJournal = recordAllowsJournal, onRead }: OpenOptions,
 ): Promise<OpenedLog | null> {
-  // `secretTag`, a hash of the ensemble's secret, is stored too if this is the first opening.
-  await raiseIncarnation(db, secretTag)
   const found = await readLog(db, { onRead })
   if (found === null) return null
   if (found.torn !== null) await dropTorn(db, found.torn, found.layout.state)
-  const log = new IndexedDbTxnLog(databases, unwrap(db) as unknown as IDBDatabase, found.layout)
+  const log = new IndexedDbTxnLog(databases, unwrap(db) as unknown as IDBDatabase, found.layout, fence)
   const tail = await readTail(found, journals)
   if (tail !== null) await log.write(movingChanges(tail), { relaxed: false, committed: tail.committed })
   const recovered = tail === null ? found.recovered : withTail(found.recovered, tail)
@@ -102,6 +113,7 @@ async function openClaimed(
   return {
     log: new JournaledLog(log, recovered, { open, allowsJournal, after, now: () => performance.now() }),
     recovered,
+    mayReopen: log.mayReopen,
   }
 }
 
@@ -116,12 +128,10 @@ export async function identityIn(databases: IDBFactory, name: string): Promise<I
 }
 
 const readIdentity = async (db: Database) => {
-  const tx = db.transaction(['identity', 'state'])
-  const [identity, state] = await Promise.all([
-    tx.objectStore('identity').get('identity'),
-    tx.objectStore('state').get('state'),
-    tx.done,
-  ])
+  const [identity, state] = await transact(
+    () => db.transaction(['identity', 'state']),
+    (tx) => Promise.all([tx.objectStore('identity').get('identity'), tx.objectStore('state').get('state')]),
+  )
   return state === undefined ? undefined : identity
 }
 
@@ -130,8 +140,8 @@ const readIdentity = async (db: Database) => {
  * transaction runs, share the next transaction. A transaction starts only after the previous one
  * has completed, so that a crash preserves a prefix of the writes.
  *
- * Each transaction issues all its requests together and then commits. It reads nothing, unless the
- * log is truncated in the middle of a record. An append usually writes one record to one object
+ * Each transaction issues all its requests together and then commits. It waits for no read, unless
+ * the log is truncated in the middle of a record. An append usually writes one record to one object
  * store.
  */
 class IndexedDbTxnLog implements TxnLog {
@@ -139,20 +149,28 @@ class IndexedDbTxnLog implements TxnLog {
   readonly #databases: IDBFactory
   readonly #db: IDBDatabase
   readonly #layout: Layout
-  readonly #writes = new GroupCommit((writes) => this.#commit(writes), asFailure)
+  readonly #fence: Fence
+  readonly #writes = new GroupCommit(
+    (writes) => this.#commit(writes),
+    (error) => this.#asFailure(error),
+  )
+  #mayReopen = true
   /** Settles when the latest snapshot is written. Snapshots are written one after the other. */
   #snapshots: Promise<unknown> = Promise.resolve()
 
-  constructor(databases: IDBFactory, db: IDBDatabase, layout: Layout) {
+  constructor(databases: IDBFactory, db: IDBDatabase, layout: Layout, fence: Fence) {
+    this.#fence = fence
     this.#databases = databases
     this.#db = db
     this.#layout = layout
     db.addEventListener('close', () => this.#lost('the browser closed the database'))
     db.addEventListener('versionchange', () => {
       db.close()
-      this.#lost('another worker has taken over this log, or it is being deleted')
+      this.#takenOver()
     })
   }
+
+  readonly mayReopen = (): boolean => this.#mayReopen
 
   write(changes: readonly StoredChange[], options: Parameters<TxnLog['write']>[1]): Promise<void> {
     return this.#writes.write({ changes, ...options })
@@ -166,7 +184,7 @@ class IndexedDbTxnLog implements TxnLog {
 
   async keepCopy(zxid: Zxid, chunks: Iterable<Uint8Array>): Promise<void> {
     await keepCopy(this.#databases, this.#db.name, zxid, chunks).catch((error: unknown) => {
-      throw asFailure(error)
+      throw this.#asFailure(error)
     })
   }
 
@@ -195,20 +213,34 @@ class IndexedDbTxnLog implements TxnLog {
     const stores = new Set<Store>(steps.map(storeOf))
     if (writesState) stores.add('state')
     const relaxed = writes.every((write) => write.relaxed) && steps.every(isFlushedLater)
-    const tx = this.#db.transaction([...stores], 'readwrite', { durability: relaxed ? 'relaxed' : 'strict' })
-    try {
+    await this.#transact([...stores], { durability: relaxed ? 'relaxed' : 'strict' }, (tx, issued) =>
       this.#issue(steps, 0, tx, () => {
         if (writesState) tx.objectStore('state').put(layout.state, 'state')
-        // Commit explicitly. Otherwise the browser commits only after the last request's response.
-        tx.commit()
-      })
-    } catch (error) {
-      // A request that cannot be made (for example for lack of memory) throws. The requests before
-      // it must not be committed without the rest.
-      tx.abort()
-      throw error
-    }
-    await completed(tx)
+        issued()
+      }),
+    )
+  }
+
+  /** Runs one transaction under the rules of the fence. `fill` calls `issued` after its last request. */
+  #transact(
+    stores: readonly Store[],
+    options: IDBTransactionOptions,
+    fill: (tx: IDBTransaction, issued: () => void) => void,
+  ): Promise<void> {
+    const fence = this.#fence
+    return fence.schedule(() => {
+      const tx = this.#db.transaction([...stores, ...fence.stores], 'readwrite', options)
+      try {
+        fence.begin(tx, () => this.#takenOver())
+        fill(tx, () => fence.end(tx))
+      } catch (error) {
+        // A request that cannot be made (for example for lack of memory) throws. The requests
+        // before it must not be committed without the rest.
+        tx.abort()
+        throw error
+      }
+      return completed(tx)
+    })
   }
 
   /**
@@ -233,6 +265,7 @@ class IndexedDbTxnLog implements TxnLog {
           break
         case 'sweep':
           deleteOtherSnapshots(store, step.zxid, step.serial)
+          this.#fence.swept(store)
           break
         case 'chunks':
           for (const [index, bytes] of step.chunks.entries()) {
@@ -265,32 +298,41 @@ class IndexedDbTxnLog implements TxnLog {
       for (const bytes of chunks) {
         if (this.#writes.failure !== null) throw this.#writes.failure
         const index = count++
-        const tx = this.#db.transaction('snapshot', 'readwrite', { durability: 'strict' })
-        tx.objectStore('snapshot').put({ bytes: owned(bytes), sum: checksum(bytes) }, [zxid, written.serial, index])
-        tx.commit()
-        await completed(tx)
+        await this.#transact(['snapshot'], { durability: 'strict' }, (tx, issued) => {
+          tx.objectStore('snapshot').put({ bytes: owned(bytes), sum: checksum(bytes) }, [zxid, written.serial, index])
+          issued()
+        })
       }
     } catch (error) {
-      throw asFailure(error)
+      throw this.#asFailure(error)
     }
     const changes = (): Step[] => this.#layout.planSnapshot(zxid, config, written, count, dropUpTo)
     await this.#writes.write({ changes, relaxed: false, committed: 0 as Zxid })
     return count
   }
 
-  /** Stops all writing because the connection is gone, and reports that once. */
+  #takenOver(): void {
+    this.#mayReopen = false
+    this.#lost(TAKEN_OVER)
+  }
+
+  /** Stops all writing because the log is gone, and reports that once. */
   #lost(how: string): void {
     const isFirst = this.#writes.failure === null
     const failure = storageFailed(how)
     this.#writes.fail(failure)
     if (isFirst) this.onlost?.(failure)
   }
+
+  #asFailure(error: unknown): KeeperError {
+    if (isQuotaError(error)) this.#mayReopen = false
+    const detail = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
+    return storageFailed(`the log could not be written: ${detail}`, error)
+  }
 }
 
-function asFailure(error: unknown): KeeperError {
-  const detail = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
-  return storageFailed(`the log could not be written: ${detail}`, error)
-}
+const isQuotaError = (error: unknown): boolean =>
+  error instanceof Error && (error.name === 'QuotaExceededError' || isQuotaError(error.cause))
 
 /**
  * The largest record, in bytes, that may be written by a relaxed transaction. A later strict
@@ -313,8 +355,8 @@ const storeOf = (step: Step): Store => (step.kind === 'sweep' || step.kind === '
 const completed = (tx: IDBTransaction): Promise<void> =>
   new Promise((resolve, reject) => {
     tx.oncomplete = () => resolve()
-    // An abort without an error comes from `shorten`, which found a damaged record.
-    tx.onabort = () => reject(tx.error ?? storageFailed('a record is garbled'))
+    // An abort without an error comes from `shorten` or from the fence.
+    tx.onabort = () => reject(tx.error ?? storageFailed('a record is garbled, or the log has another owner'))
   })
 
 /** Writes the entries as one record, whose key is their first zxid. */

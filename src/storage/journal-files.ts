@@ -32,12 +32,16 @@ export interface JournalFiles {
   open(identity: Identity): Promise<JournalFile>
   /** The whole file; null if there is none. Rejects with `StorageFailed` if it cannot be read. */
   read(identity: Identity): Promise<Uint8Array | null>
+  /** Resolves with true as soon as no worker has the file open, or with false after a few seconds. */
+  untilClosed(identity: Identity): Promise<boolean>
   remove(identity: Identity): Promise<void>
 }
 
 /** How many times a read is attempted, and the pause between two attempts in milliseconds. */
 const ATTEMPTS = 5
 const PAUSE_MS = 100
+/** How long a terminating worker may take to close its file, in milliseconds. */
+const CLOSED_WITHIN_MS = 3000
 /**
  * How long the browser may take to answer, in milliseconds. Chromium never answers if the site's
  * data was cleared while the page was open.
@@ -118,6 +122,19 @@ export const OPFS: JournalFiles = {
       // A terminating worker may still have the file open.
       await pause(PAUSE_MS)
     }
+  },
+
+  async untilClosed(identity) {
+    // An access handle is exclusive, so getting one proves that there is no other.
+    const probe = async (): Promise<boolean> => {
+      const file = await (await root()).getFileHandle(nameOf(identity))
+      const handle = await keepReachable(file, () => file.createSyncAccessHandle())
+      handle.close()
+      return true
+    }
+    for (const end = performance.now() + CLOSED_WITHIN_MS; performance.now() < end; await pause(PAUSE_MS))
+      if (await answered(probe()).catch(swallow(false))) return true
+    return false
   },
 
   async remove(identity) {

@@ -321,19 +321,19 @@ export class JournaledLog implements TxnLog {
     if (this.#closed) return
     try {
       this.#file = await this.#parts.open()
-      // Discard what an earlier worker left in the file. Its entries are already in IndexedDB.
-      this.#file.truncate(0)
     } catch {
       this.#abandonFile()
       if (pause < FIRST_PAUSE_MS * 2 ** RETRIES) this.#parts.after(pause, () => void this.#open(pause * 2))
       return
     }
-    // An empty write stores a new generation in IndexedDB, which activates the journal.
-    if (!this.#closed) this.#write([], STRICT).catch(swallow())
-    else {
+    if (this.#closed) {
       this.#file.close()
-      this.#abandonFile()
+      return this.#abandonFile()
     }
+    // An empty write stores a new generation in IndexedDB, which activates the journal. It also
+    // proves that this worker still owns the log. Until then, the file may hold the acknowledged
+    // entries of a later owner, so it is emptied only afterwards.
+    this.#write([], STRICT).then(() => this.#bytes === 0 && this.#emptyFile(), swallow())
   }
 
   /**

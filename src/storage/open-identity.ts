@@ -3,7 +3,7 @@
 // entries.
 
 import type { Claim, ClaimOptions } from './claim.ts'
-import { deleteDatabase, openDatabase, storageFailed, watchClosing } from './database.ts'
+import { deleteDatabase, openDatabase, storageFailed } from './database.ts'
 import { type JournalOptions, openIndexedDbLog } from './indexeddb-txn-log.ts'
 import { OPFS } from './journal-files.ts'
 import { type HeldLock, type Locks, tryIdentity } from './locks.ts'
@@ -11,10 +11,10 @@ import { databaseName, type Identity } from './names.ts'
 import type { Database } from './schema.ts'
 
 /**
- * An open log and what it held (`recovered`). `closed` resolves if the browser closes the database.
- * `release` closes the log and frees the lock; `discard` also deletes the log.
+ * An open log and what it held (`recovered`). `release` closes the log and frees the lock;
+ * `discard` also deletes the log.
  */
-export type OpenedIdentity = Pick<Claim, 'log' | 'recovered' | 'closed' | 'release' | 'discard'>
+export type OpenedIdentity = Pick<Claim, 'log' | 'recovered' | 'mayReopen' | 'release' | 'discard'>
 
 /** Opens the log of a replica whose lock the caller holds. Releases the lock if that fails. */
 export async function openIdentity(
@@ -24,8 +24,7 @@ export async function openIdentity(
   databases: IDBFactory,
 ): Promise<OpenedIdentity> {
   const name = databaseName(options.name, identity)
-  const watched = watchClosing(databases)
-  const opened = await openIndexedDbLog(watched.databases, name, options.secretTag, options).catch((error: unknown) => {
+  const opened = await openIndexedDbLog(databases, name, options.secretTag, options).catch((error: unknown) => {
     lock.release()
     throw error
   })
@@ -33,7 +32,7 @@ export async function openIdentity(
     lock.release()
     throw storageFailed(`database ${name} holds no identity`)
   }
-  const { log, recovered } = opened
+  const { log, recovered, mayReopen } = opened
   const release = async (): Promise<void> => {
     await log.close()
     lock.release()
@@ -43,7 +42,7 @@ export async function openIdentity(
     await deleteLog(databases, options, identity)
     lock.release()
   }
-  return { log, recovered, closed: watched.closed, release, discard }
+  return { log, recovered, mayReopen, release, discard }
 }
 
 /**

@@ -11,9 +11,10 @@
 // - `snapshot` has the snapshot's chunks. A *serial* distinguishes snapshots at the same zxid.
 //
 // The newest entries may instead be in the *journal*, a separate file.
-import type { IDBPObjectStore } from 'idb'
+import type { IDBPObjectStore, IDBPTransaction } from 'idb'
 import { assert } from '../base/assert.ts'
 import { LIMITS } from '../base/limits.ts'
+import { transact } from '../base/transactions.ts'
 import { epochOf, follows, isZxid, type Zxid } from '../base/zxid.ts'
 import { DecodeError } from '../jute/reader.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -30,6 +31,7 @@ import {
   EMPTY_STATE,
   type IdentityRecord,
   type LogRecord,
+  MARK_RECORD,
   type Schema,
   type StateRecord,
   type Store,
@@ -100,11 +102,18 @@ export interface ReadOptions {
  * StorageFailed, because the replica may have acknowledged them. `demandReadable` is called before
  * a record counts as damaged, because a record of a newer format looks damaged too.
  */
-export async function readLog(
+export function readLog(db: Database, options: ReadOptions = {}): Promise<StoredLog | null> {
+  return transact(
+    () => db.transaction(ALL),
+    (tx) => readLogIn(db, tx, options),
+  )
+}
+
+async function readLogIn(
   db: Database,
-  { demandReadable = () => undefined, snapshot: withSnapshot = true, onRead = () => undefined }: ReadOptions = {},
+  tx: IDBPTransaction<Schema, Store[]>,
+  { demandReadable = () => undefined, snapshot: withSnapshot = true, onRead = () => undefined }: ReadOptions,
 ): Promise<StoredLog | null> {
-  const tx = db.transaction(['identity', 'state', 'log', 'snapshot'], 'readonly')
   const [identity, state] = await Promise.all([
     tx.objectStore('identity').get('identity'),
     tx.objectStore('state').get('state'),
@@ -245,7 +254,12 @@ const validState = (state: StateRecord): boolean =>
 
 const garbled = (db: Database, what: string) => storageFailed(`database ${db.name}: ${what}`)
 
-const ALL = ['identity', 'state', 'log', 'snapshot'] as const
+const ALL: Store[] = ['identity', 'state', 'log', 'snapshot']
+
+const writeDurably = <T>(
+  db: Database,
+  act: (tx: IDBPTransaction<Schema, Store[], 'readwrite'>) => Promise<T>,
+): Promise<T> => transact(() => db.transaction(ALL, 'readwrite', { durability: 'strict' }), act)
 
 /**
  * Creates the log of a new replica: writes its identity, its state and its first entries in one
@@ -257,45 +271,53 @@ export async function createLog(
   state: StateRecord,
   entries: readonly Entry[],
 ): Promise<void> {
-  const tx = db.transaction(ALL, 'readwrite', { durability: 'strict' })
-  const { ensemble, replica } = identity
-  const layout = new Layout(state, [], SERIALS)
-  const puts: Promise<unknown>[] = layout
-    .plan([{ kind: 'append', entries }])
-    .map((step) =>
-      step.kind === 'put'
-        ? tx.objectStore('log').put(logRecord(step.entries, state.committed), (step.entries[0] as Entry).zxid)
-        : Promise.resolve(),
+  await writeDurably(db, (tx) => {
+    const { ensemble, replica } = identity
+    const layout = new Layout(state, [], SERIALS)
+    const puts: Promise<unknown>[] = layout
+      .plan([{ kind: 'append', entries }])
+      .map((step) =>
+        step.kind === 'put'
+          ? tx.objectStore('log').put(logRecord(step.entries, state.committed), (step.entries[0] as Entry).zxid)
+          : Promise.resolve(),
+      )
+    puts.push(tx.objectStore('state').put(state, 'state'))
+    puts.push(
+      tx.objectStore('identity').put({ ensemble, replica, incarnation: UNOPENED, created: Date.now() }, 'identity'),
     )
-  puts.push(tx.objectStore('state').put(state, 'state'))
-  puts.push(
-    tx.objectStore('identity').put({ ensemble, replica, incarnation: UNOPENED, created: Date.now() }, 'identity'),
-  )
-  await Promise.all([...puts, tx.done])
+    return Promise.all(puts)
+  })
 }
 
 /**
  * Claims the log by storing a higher incarnation, before the replica uses that number in a
  * handshake. Other replicas then refuse links with a lower incarnation, which fences off the log's
- * previous owner. Also deletes the chunks of an unfinished snapshot.
+ * previous owner. Also deletes the chunks of an unfinished snapshot, and that owner's mark.
  *
  * `secretTag` is a hash of the ensemble's secret. It is stored only when the log is opened for the
- * first time, so that a mistyped secret cannot overwrite it later.
+ * first time, so that a mistyped secret cannot overwrite it later. `markOf` returns the key of the
+ * owner's mark, if it uses one. Resolves with the new incarnation.
  */
-export async function raiseIncarnation(db: Database, secretTag: string | null = null): Promise<void> {
-  const tx = db.transaction(ALL, 'readwrite', { durability: 'strict' })
-  const identities = tx.objectStore('identity')
-  const [identity, state] = await Promise.all([identities.get('identity'), tx.objectStore('state').get('state')])
-  if (identity === undefined || state === undefined) throw garbled(db, 'it has no identity')
-  const incarnation = nextIncarnation(identity.incarnation, Date.now())
-  const isNew = identity.incarnation === UNOPENED && secretTag !== null
-  const raised = { ...identity, incarnation, ...(isNew ? { secretTag } : {}) }
-  const key: ChunkKey = [state.base, state.snapshotSerial, 0]
-  await Promise.all([
-    identities.put(raised, 'identity'),
-    ...deleteOtherSnapshots(tx.objectStore('snapshot'), key[0], key[1]),
-    tx.done,
-  ])
+export function raiseIncarnation(
+  db: Database,
+  secretTag: string | null,
+  markOf?: (incarnation: number) => ChunkKey,
+): Promise<number> {
+  return writeDurably(db, async (tx) => {
+    const identities = tx.objectStore('identity')
+    const [identity, state] = await Promise.all([identities.get('identity'), tx.objectStore('state').get('state')])
+    if (identity === undefined || state === undefined) throw garbled(db, 'it has no identity')
+    const incarnation = nextIncarnation(identity.incarnation, Date.now())
+    const isNew = identity.incarnation === UNOPENED && secretTag !== null
+    const raised = { ...identity, incarnation, ...(isNew ? { secretTag } : {}) }
+    const key: ChunkKey = [state.base, state.snapshotSerial, 0]
+    await Promise.all([
+      identities.put(raised, 'identity'),
+      ...deleteOtherSnapshots(tx.objectStore('snapshot'), key[0], key[1]),
+      markOf && tx.objectStore('snapshot').put(MARK_RECORD, markOf(incarnation)),
+    ])
+    return incarnation
+  })
 }
 
 interface Sweepable<T> {
@@ -317,10 +339,7 @@ export const deleteOtherSnapshots = <T>(store: Sweepable<T>, zxid: Zxid, serial:
  * replica can send its first vote.
  */
 export async function dropTorn(db: Database, key: Zxid, state: StateRecord): Promise<void> {
-  const tx = db.transaction(['log', 'state'], 'readwrite', { durability: 'strict' })
-  await Promise.all([
-    tx.objectStore('log').delete(key),
-    tx.objectStore('state').put({ ...state, demoted: true }, 'state'),
-    tx.done,
-  ])
+  await writeDurably(db, (tx) =>
+    Promise.all([tx.objectStore('log').delete(key), tx.objectStore('state').put({ ...state, demoted: true }, 'state')]),
+  )
 }

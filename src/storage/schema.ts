@@ -9,9 +9,9 @@ import type { Ancestry } from './txn-log.ts'
 /** The version of the database schema. Databases with a higher version are left untouched. */
 export const SCHEMA_VERSION = 0
 /**
- * The database's IndexedDB version is `schema * CLAIMS_PER_SCHEMA + claims`. A worker *claims* the
- * log by opening the database with the next higher version, which closes the previous owner's
- * connection.
+ * The database's IndexedDB version is `schema * CLAIMS_PER_SCHEMA + claims`. It counts the claims
+ * that have opened the database with the next higher version, to close the previous owner's
+ * connection (see fencing.ts).
  */
 export const CLAIMS_PER_SCHEMA = 2 ** 32
 
@@ -41,6 +41,9 @@ export interface ChunkRecord {
  * half written while the other is current.
  */
 export type ChunkKey = [zxid: Zxid, serial: number, index: number]
+
+/** The value of an owner's mark, of which only the key matters (see fencing.ts). */
+export const MARK_RECORD: ChunkRecord = { bytes: new Uint8Array(), sum: 0 }
 
 /** Identifies the replica that this log belongs to. */
 export interface IdentityRecord {

@@ -1,3 +1,4 @@
+import { isWebKit } from '../base/engine.ts'
 import type { IdentityCandidate } from './choose.ts'
 import type { ClaimOptions } from './claim.ts'
 import { claimedAt } from './incarnation.ts'
@@ -9,7 +10,9 @@ const WEEK_MS = 7 * 24 * 3600 * 1000
  * log is deleted only if all of these hold:
  * - Its replica is not a voter in the chosen log's newest configuration, and that is committed.
  * - It is no more recent than the chosen log.
- * - Its replica is a voter by its own outdated log, or it was last opened more than a week ago.
+ * - Its replica is a voter by its own outdated log, or it was last opened more than a week ago. In
+ *   WebKit only the age counts: a reloaded tab may keep a recent log open, and a blocked deletion
+ *   would delay every later claim.
  * - It is not the log that records which ensemble this one was forked from. Without that record the
  *   browser might open the parent ensemble again.
  *
@@ -33,7 +36,7 @@ export function unneededLogs(
       one.currentEpoch <= currentEpoch &&
       one.last <= last &&
       // The incarnation follows the clock, so it shows when the log was last opened.
-      (wasVoter(one, votersOf) || wall - claimedAt(one.incarnation) > WEEK_MS),
+      ((wasVoter(one, votersOf) && !isWebKit()) || wall - claimedAt(one.incarnation) > WEEK_MS),
   )
 }
 

@@ -8,6 +8,9 @@ import { edited, type Mutant } from '../simulation/mutant.ts'
 /** Most tests open this page. It is built alone, so that it has the chunks of the package. */
 const BLANK = 'test/browser/pages/blank.html'
 
+/** It imports the replica's worker only for its side effects, which tree shaking would drop. */
+const FAULTY_REPLICA = 'test/browser/pages/faulty-replica.ts'
+
 const PAGES = [
   'index.html',
   'test/browser/pages/files.html',
@@ -24,11 +27,13 @@ export const MODULE_GROUPS: readonly (readonly string[])[] = [
   ['src/index.ts', 'src/inspector/index.ts', 'src/testing/index.ts'],
   [
     ...['guest', 'job', 'mortal', 'photo', 'wasm'].map((name) => `test/browser/pages/${name}-handlers.ts`),
+    'test/browser/pages/storage-faults.ts',
     'test/integration/nemesis/jobs/page.ts',
     'test/integration/nemesis/jobs/worker.ts',
   ],
   ['test/browser/intruder.ts'],
   ['workers/replica.ts'],
+  [FAULTY_REPLICA],
 ]
 
 /** Applies a mutant to the sources as they are read. */
@@ -80,5 +85,10 @@ export async function buildPages(top: string, mutant?: Mutant): Promise<Site> {
 /** Does the same for one of MODULE_GROUPS. */
 export function buildModules(top: string, group: readonly string[], mutant?: Mutant): Promise<Site> {
   const input = Object.fromEntries(group.map((path) => [path, join(top, path)]))
-  return bundle(top, mutant, { input, preserveEntrySignatures: 'strict' }, { entryFileNames: '[name]' })
+  return bundle(
+    top,
+    mutant,
+    { input, treeshake: !group.includes(FAULTY_REPLICA), preserveEntrySignatures: 'strict' },
+    { entryFileNames: '[name]' },
+  )
 }

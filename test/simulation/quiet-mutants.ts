@@ -314,8 +314,42 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     'the log before a snapshot is deleted before the snapshot is on the disk',
     edit(
       'storage/indexeddb-txn-log',
-      "this.#db.transaction('snapshot', 'readwrite', { durability: 'strict' })",
-      "this.#db.transaction('snapshot', 'readwrite', { durability: 'relaxed' })",
+      "this.#transact(['snapshot'], { durability: 'strict' }",
+      "this.#transact(['snapshot'], { durability: 'relaxed' }",
+    ),
+  ),
+  byUnitTest(
+    'mark-unchecked',
+    'storage/fencing',
+    'an owner writes although its mark is gone',
+    edit('storage/fencing', 'found.result > 0', 'true'),
+  ),
+  byUnitTest(
+    'mark-without-upgrade',
+    'storage/fencing',
+    'a mark is expected to stop an owner that checks none',
+    edit('storage/fencing', 'await ownersCheckMarks(opened)', 'true'),
+  ),
+  byUnitTest(
+    'mark-of-any-version',
+    'storage/fencing',
+    'a mark is trusted although an owner has upgraded the database since',
+    edit('storage/fencing', 'as Zxid, version, incarnation]', 'as Zxid, 0, incarnation]'),
+  ),
+  byUnitTest(
+    'mark-beside-open-journal',
+    'storage/fencing',
+    'a fenced owner appends to the journal that it still has open',
+    edit('storage/fencing', 'await journals.untilClosed(identity)', 'true'),
+  ),
+  byUnitTest(
+    'mark-after-emptied-journal',
+    'storage/fencing',
+    'a fenced owner empties the journal of its successor',
+    edit(
+      'storage/journaled-log',
+      'this.#file = await this.#parts.open()',
+      'this.#file = await this.#parts.open(); this.#file.truncate(0)',
     ),
   ),
   byUnitTest(

@@ -1,5 +1,6 @@
 import type { PageLifecycle, PageState } from '../../tasks/queue-context.ts'
 import { watchLeaving } from './leaving.ts'
+import { keepAwake } from './wake-lock.ts'
 
 /**
  * True on phones and tablets, whose systems suspend a page soon after the user switches away. Their
@@ -25,7 +26,10 @@ export function watchVisibility(tell: (hidden: boolean) => void, signal: AbortSi
  * `hidden` or `visible`. The result also has `watchLeaving`, which detects that the user is
  * navigating away.
  */
-export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof watchLeaving } {
+export function pageLifecycle(): PageLifecycle & {
+  readonly watchLeaving: typeof watchLeaving
+  readonly keepAwake: typeof keepAwake
+} {
   let frozen = false
   const changes = new EventTarget()
   const become = (state: boolean) => () => {
@@ -45,5 +49,6 @@ export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof
     },
     onChange: (listener, { signal }) => changes.addEventListener('change', listener, { signal }),
     watchLeaving,
+    keepAwake,
   }
 }

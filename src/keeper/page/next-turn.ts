@@ -1,6 +1,6 @@
 /**
  * The delay of a fallback timer, in milliseconds. WebKit loses a port's message if the process that
- * forwards it exits.
+ * forwards it exits, and newer versions close the port too.
  */
 const LOST_AFTER = 1000
 
@@ -18,7 +18,10 @@ export function nextTurn(act: () => void): void {
     port1.onmessage = null
     for (const turn of turns.splice(0)) turn()
   }
-  const timer = setTimeout(run, LOST_AFTER)
+  const timer = setTimeout(() => {
+    channel = null
+    run()
+  }, LOST_AFTER)
   port1.onmessage = run
   port2.postMessage(null)
 }

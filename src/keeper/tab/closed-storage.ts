@@ -1,8 +1,11 @@
 import { backoff } from '../../base/backoff.ts'
+import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
+import { unlessAborted } from '../../client/abort.ts'
+import { wait } from '../page/clock.ts'
 
-// Restarts a replica after the browser has closed its IndexedDB databases, as Safari does with
-// background pages. This file is loaded lazily, when that happens.
+// Restarts a replica after a storage failure. Safari closes the databases of background pages, and
+// iOS aborts their transactions. This file is loaded lazily, when that happens.
 
 /**
  * The first delay between attempts to restart the replica, in milliseconds. The delay doubles up to
@@ -12,16 +15,29 @@ const PAUSE_MS = 250
 const PAUSE_MAX_MS = 8000
 /**
  * The number of attempts after which a visible page gives up. A hidden page keeps trying, because
- * the system may deny it all storage until it is shown.
+ * the system may deny it all storage until it is shown, unless the disk is full.
  */
 const ATTEMPTS = 6
+/** How often in a row a replica is restarted if each one fails again soon after its start. */
+const RESTARTS = 7
 
 /**
  * Retries `start` until it resolves or `signal` aborts. `why` is the error that stopped the
- * replica. Rejects with `StorageFailed` and a message for the user if the data is gone or the
- * storage does not reopen. Other errors of `start` are rethrown.
+ * replica, and `relapses` counts the restarts in a row that did not last. Rejects with
+ * `StorageFailed` and a message for the user if the data is gone, or the storage does not reopen or
+ * keeps failing. Other errors of `start` are rethrown.
  */
-export async function startAgain(start: () => Promise<void>, signal: AbortSignal, why: KeeperError): Promise<void> {
+export async function startAgain(
+  start: () => Promise<void>,
+  signal: AbortSignal,
+  why: KeeperError,
+  relapses: number,
+): Promise<void> {
+  if (relapses >= RESTARTS) {
+    const message = `The storage of this page still fails after ${RESTARTS} restarts (${why.message}). Check that the disk has space, and reload the page.`
+    throw new KeeperError('StorageFailed', message, { cause: why })
+  }
+  if (relapses > 0) await pause(relapses - 1, signal)
   for (let attempt = 1; ; attempt++) {
     try {
       return await start()
@@ -32,15 +48,16 @@ export async function startAgain(start: () => Promise<void>, signal: AbortSignal
           'The data of this site was deleted in this browser, and the replica of this page with it. Reload the page.',
         )
       if (signal.aborted || !hasCode(cause, 'StorageFailed')) throw cause
-      if (attempt >= ATTEMPTS && document.visibilityState === 'visible')
-        throw fail(`The browser has closed the storage of this page (${why.message}). It does not open again: ${cause}`)
+      if (attempt >= ATTEMPTS && (document.visibilityState === 'visible' || /quota/i.test(cause.message)))
+        throw fail(`The storage of this page has failed (${why.message}). It does not open again: ${cause}`)
     }
-    await new Promise((resolve) => {
-      setTimeout(resolve, backoff(PAUSE_MS, attempt, PAUSE_MAX_MS))
-      signal.addEventListener('abort', resolve)
-    })
+    await pause(attempt, signal)
   }
 }
+
+/** Waits for the backoff of this round, or until the signal aborts. */
+const pause = (round: number, signal: AbortSignal): Promise<void> =>
+  unlessAborted(wait(backoff(PAUSE_MS, round, PAUSE_MAX_MS)), signal).catch(swallow())
 
 /**
  * Calls `make` so that the worker that it creates belongs to a new, empty iframe. After WebKit's

@@ -1,15 +1,16 @@
-import { swallow } from '../../base/debug.ts'
+import { debug, swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { Clock } from '../../client/clock.ts'
 import { type FramePipe, SessionEndedError } from '../../client/frame-pipe.ts'
 import type { AskOffline } from '../../client/offline-reads.ts'
 import type { FileKeeper } from '../../files/api.ts'
+import type { RestartingFiles } from '../../tasks/worker/storage-loss.ts'
 import type { SetAsideCopies } from '../admin/set-aside.ts'
 import type { Backend, RelayPort } from '../backend.ts'
 import type { Invitation } from '../joining/invitation-text.ts'
 import { loadChunk } from '../lazy.ts'
-import { wait } from '../page/clock.ts'
+import { pageClock, wait } from '../page/clock.ts'
 import type { Tab, TabListener } from './tab.ts'
 import { noticeCode } from './worker-host.ts'
 
@@ -17,6 +18,8 @@ import { noticeCode } from './worker-host.ts'
  * The time within which a replica notices that the browser has closed its storage, in milliseconds.
  */
 const NOTICED_MS = 1000
+/** The backoff of restarts is reset once a replica has lasted this many milliseconds. */
+const STABLE_MS = 10_000
 
 /**
  * A backend that wraps a `Tab` (the page's replica), and replaces it with a new one when the
@@ -25,8 +28,8 @@ const NOTICED_MS = 1000
  *
  * - The page returns from the back/forward cache (HTML 7.4.6). Its replica stopped when the user
  *   navigated away ("left" the page).
- * - The browser has closed the replica's database without deleting it, as Safari does with
- *   background pages. The replica stopped as in a crash.
+ * - The replica's storage has failed, as when Safari closes the database of a background page or
+ *   aborts a transaction. The replica stopped as in a crash.
  * - The replica has replaced its log with the copy at a signaling server, and then stopped without
  *   a handover, so that a new replica starts from that log.
  */
@@ -35,6 +38,8 @@ export class ReopeningTab implements Backend {
   readonly clock: Clock
   /** Called each time a new replica has started. */
   onrenewed: (() => void) | null = null
+  /** Emits `failed` when the replica restarts because of its storage. */
+  readonly #storage = new EventTarget()
   readonly #open: (signal: AbortSignal, known: boolean) => Promise<Tab>
   readonly #notice: TabListener['notice']
   /** Aborts when the keeper closes. */
@@ -56,6 +61,10 @@ export class ReopeningTab implements Backend {
    */
   #away: Promise<void> | null = null
   #failure: KeeperError | null = null
+  /** When the latest restart has succeeded. */
+  #restartedAt = Number.NEGATIVE_INFINITY
+  /** How many restarts in a row were followed by a storage failure within STABLE_MS. */
+  #relapses = 0
 
   /**
    * `open` starts a new replica of the same ensemble, and may wait for other tabs until `signal`
@@ -126,11 +135,12 @@ export class ReopeningTab implements Backend {
     removeCopy: (id) => this.#lasting((tab) => tab.copies.removeCopy(id)),
   }
 
-  get files(): FileKeeper {
+  get files(): RestartingFiles {
     const call = <T>(act: (files: FileKeeper) => Promise<T>): Promise<T> =>
       this.#lasting(async (tab) => act(await tab.openFiles()))
     return {
       browser: this.#tab.started.browser,
+      onRestart: (listener, signal) => this.#storage.addEventListener('failed', listener, { signal }),
       store: (...given) => call((files) => files.store(...given)),
       copy: (...given) => call((files) => files.copy(...given)),
       drop: (id) => call((files) => files.drop(id)),
@@ -235,11 +245,14 @@ export class ReopeningTab implements Backend {
     )
   }
 
-  /** Restarts a replica whose database was closed or whose log was replaced. */
+  /** Restarts a replica whose storage has failed or whose log was replaced. */
   readonly #interrupted = (why: KeeperError): void => {
     const former = this.#tab
+    debug?.('role', `the replica restarts: ${why.message}`)
+    const hasFailed = why.code === 'StorageFailed'
+    this.#relapses = hasFailed && pageClock.now() - this.#restartedAt < STABLE_MS ? this.#relapses + 1 : 0
     const starting = loadChunk('storage', import('./closed-storage.ts'))
-      .then(({ startAgain }) => startAgain(() => this.#start(true), this.#over.signal, why))
+      .then(({ startAgain }) => startAgain(() => this.#start(true), this.#over.signal, why, this.#relapses))
       // The new tab requests the session's lock before the old one releases it, so that other pages
       // never see the lock free and end the session.
       .finally(() => former.releaseSession())
@@ -248,6 +261,7 @@ export class ReopeningTab implements Backend {
       this.#failure = failure
       this.#notice({ code: noticeCode(failure), message: failure.message })
     })
+    if (hasFailed) this.#storage.dispatchEvent(new Event('failed'))
   }
 
   /** Makes the client's calls wait until `started` settles. `failed` is called if it rejects. */
@@ -270,6 +284,7 @@ export class ReopeningTab implements Backend {
     if (this.#over.signal.aborted) return
     const tab = await this.#open(this.#over.signal, known)
     this.#tab = tab
+    this.#restartedAt = pageClock.now()
     this.#attend(tab)
     this.onrenewed?.()
     await tab.join()

@@ -3,7 +3,7 @@ export type WaitReason = 'script' | 'tab' | 'storage'
 
 /** How often the reason for the wait is checked, in milliseconds. */
 const LOOK_MS = 3000
-/** If the script has not run after this many milliseconds, the message also says what to check. */
+/** After this many milliseconds without progress, the message also says what to check. */
 const ADVISE_AFTER_MS = 15_000
 
 export const SCRIPT_ADVICE =
@@ -16,21 +16,33 @@ const REASONS = {
   prerendered: 'it is prerendered, and opens when it is shown.',
   tab: 'another tab of this browser is opening it first, and may be frozen: show that tab, or close it.',
   storage: 'its log is being read, and the disk is slow, or this machine is busy.',
+  locked: `the browser has read nothing of its log for ${ADVISE_AFTER_MS / 1000} s, so the log is probably locked. A frozen tab can cause that, and in Safari a reload: close the tabs of this site, and open a new one.`,
 } as const
+
+/** The reasons that replace others after ADVISE_AFTER_MS. */
+const STALLED: Partial<Record<keyof typeof REASONS, string>> = { script: REASONS.long, storage: REASONS.locked }
 
 /**
  * Reports through `tell` why the replica has not started yet: after `LOOK_MS`, and again whenever
  * the reason changes. Returns a function that stops the reports.
  */
-export function reportWait(ensemble: string, waitsFor: () => WaitReason, tell: (message: string) => void): () => void {
+export function reportWait(
+  ensemble: string,
+  waitsFor: () => WaitReason,
+  tell: (message: string) => void,
+  bytesRead = (): number => 0,
+): () => void {
+  let progress = `${waitsFor()} 0`
   let began = performance.now()
   let reported = ''
   const timer = setInterval(() => {
     const what = (globalThis.document as { prerendering?: boolean } | undefined)?.prerendering
       ? 'prerendered'
       : waitsFor()
-    if (what === 'prerendered') began = performance.now()
-    const reason = REASONS[what === 'script' && performance.now() - began >= ADVISE_AFTER_MS ? 'long' : what]
+    const before = progress
+    progress = `${what} ${bytesRead()}`
+    if (progress !== before) began = performance.now()
+    const reason = (performance.now() - began >= ADVISE_AFTER_MS && STALLED[what]) || REASONS[what]
     if (reason === reported) return
     reported = reason
     tell(`This page has no replica of "${ensemble}" yet: ${reason}`)

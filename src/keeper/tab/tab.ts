@@ -59,8 +59,8 @@ export class Tab implements Backend {
    */
   onleave: ((endsSession: boolean) => void) | null = null
   /**
-   * Called before the tab ends because its replica must restart: the browser has closed its
-   * database, or its log was replaced. If this is null, the end is reported like any failure.
+   * Called before the tab ends because its replica must restart: its storage has failed, or its
+   * log was replaced. If this is null, the end is reported like any failure.
    */
   onrestart: ((why: KeeperError) => void) | null = null
   /**
@@ -186,7 +186,7 @@ export class Tab implements Backend {
     for (;;) {
       await this.#state.until((state) => state.serving, RETRY_MS).catch(swallow())
       if (this.#why !== null) throw new KeeperError('SessionExpired', this.#why.message, { cause: this.#why })
-      const { port1, port2 } = new MessageChannel()
+      const { port1, port2 } = this.#host.clientChannel()
       const pipe = portPipe(port1)
       this.#pipes.add(pipe)
       try {
@@ -427,7 +427,7 @@ export class Tab implements Backend {
       case 'ended': {
         if (event.error === null || this.#why !== null) return
         const why = new KeeperError(event.error.code, event.error.message, { path: event.error.path })
-        return event.databaseClosed === true ? this.#restart(why) : this.#host.died(why)
+        return event.mayRestart === true ? this.#restart(why) : this.#host.died(why)
       }
       default:
         // `#member` handles all other events.

@@ -2,12 +2,16 @@ import * as Comlink from 'comlink'
 import { BUILD } from '../../base/build.ts'
 import { SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
 import { debug, swallow } from '../../base/debug.ts'
+import { isWebKit } from '../../base/engine.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
 import { Lifetime } from '../../base/lifetime.ts'
+import { directPorts } from '../../client/direct-ports.ts'
+import type { PipePort } from '../../client/port-pipe.ts'
 import type { FileKeeper } from '../../files/api.ts'
 import type { filesBehind } from '../../files/port.ts'
 import type { Answering, Reply } from '../../replica/service/reply.ts'
 import type {
+  EventMessage,
   ReplicaService,
   Started,
   StartOptions,
@@ -17,6 +21,7 @@ import type {
 import type { KeeperEvents } from '../api.ts'
 import { startupChunk } from '../lazy-startup.ts'
 import { suspendsWorkers } from '../page/leaving.ts'
+import { nextTurn } from '../page/next-turn.ts'
 import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
 
@@ -53,7 +58,11 @@ export class WorkerHost {
         return answer
       },
   })
-  readonly #events = new MessageChannel()
+  /** The events that have arrived before `onevent` was set. */
+  readonly #earlyEvents: WorkerEvent[] = []
+  #onevent = (event: WorkerEvent): void => void this.#earlyEvents.push(event)
+  readonly #directPort: ReturnType<typeof directPorts> | null
+  #directPorts = 0
   /** Ends when the worker is gone, and then rejects all pending calls. */
   readonly #life = new Lifetime()
   #files: ReturnType<typeof filesBehind> | null = null
@@ -63,7 +72,11 @@ export class WorkerHost {
 
   private constructor(worker: Worker) {
     this.#worker = worker
+    this.#directPort = isWebKit() ? directPorts(worker) : null
     this.#service = Comlink.wrap<Answering<ReplicaService>>(worker)
+    worker.addEventListener('message', ({ data }: MessageEvent<Partial<EventMessage> | null>) => {
+      if (data?.event !== undefined && !this.#life.isOver) this.#onevent(data.event)
+    })
     worker.addEventListener('error', (event) => {
       // The event of a script that cannot be loaded has no message.
       this.died(
@@ -103,9 +116,14 @@ export class WorkerHost {
     const host = new WorkerHost(worker)
     if (debug) worker.postMessage({ debug: true })
     let waits: WaitReason = 'script'
-    const stopReporting = reportWait(options.ensemble, () => waits, late)
-    let timer: ReturnType<typeof setTimeout> | undefined
     let read = 0
+    const stopReporting = reportWait(
+      options.ensemble,
+      () => waits,
+      late,
+      () => read,
+    )
+    let timer: ReturnType<typeof setTimeout> | undefined
     // Handles the worker's reports during its start: bytes read, or whether it waits for another
     // tab. Any other message shows that its script is running, and starts the timeout for `hello`.
     const receive = ({ data }: MessageEvent<WaitNotice | null>): void => {
@@ -126,12 +144,11 @@ export class WorkerHost {
       await host.#settle(host.#service.hello(BUILD))
       clearTimeout(timer)
       waits = 'storage'
-      const { port2 } = host.#events
       // `start` needs no timeout, because the storage operations have their own. `formerSessions`
       // lists the sessions that other pages of this browser have recorded. The replica closes those
       // whose pages are gone.
       const terms = { ...options, formerSessions: sessionsOfOthers() }
-      const started = await host.#settle(host.#service.start(terms, Comlink.transfer(port2, [port2])))
+      const started = await host.#settle(host.#service.start(terms))
       if (read > 0) reading(read, true)
       return [host, started]
     } catch (error) {
@@ -143,6 +160,13 @@ export class WorkerHost {
       worker.removeEventListener('message', receive)
       signal?.removeEventListener('abort', abort)
     }
+  }
+
+  /** Opens a channel for the page's own client. `port2` is the argument for `connectClient`. */
+  clientChannel(): { readonly port1: PipePort; readonly port2: MessagePort | number } {
+    if (this.#directPort === null) return new MessageChannel()
+    const id = ++this.#directPorts
+    return { port1: this.#directPort(id), port2: id }
   }
 
   /** Resolves with this browser's store of task files, which lives in the worker. */
@@ -222,9 +246,11 @@ export class WorkerHost {
    * to find its ensemble first.
    */
   set onevent(listener: (event: WorkerEvent) => void) {
-    this.#events.port1.onmessage = ({ data }: MessageEvent<WorkerEvent>) => {
-      if (!this.#life.isOver) listener(data)
-    }
+    // The owner of the listener is still being set up, so the events wait for a later task.
+    nextTurn(() => {
+      this.#onevent = listener
+      for (const event of this.#earlyEvents.splice(0)) if (!this.#life.isOver) listener(event)
+    })
   }
 
   /** Ends the worker immediately; pending and later calls reject with `Closed`. */
@@ -239,7 +265,6 @@ export class WorkerHost {
 
   /** Stops listening to the worker and rejects all calls, without terminating it. */
   #abandon(error: KeeperError): void {
-    this.#events.port1.close()
     this.#life.end(error)
     this.#files?.end(error)
   }

@@ -117,11 +117,8 @@ export interface ReplicaService extends ServerLogReplica {
    * with another version rejects with `UpdateNeeded`.
    */
   hello(build: string): Promise<void>
-  /**
-   * Claims an identity and runs its replica, which sends WorkerEvents over the port `events`. Must
-   * be called only once.
-   */
-  start(options: StartOptions, events: MessagePort): Promise<Started>
+  /** Claims an identity and runs its replica, which sends WorkerEvents. Call it only once. */
+  start(options: StartOptions): Promise<Started>
   /**
    * Passes the worker this side's channels of the link to `peer`. They are WebRTC data channels, or
    * MessagePorts through which the page relays the data channels, or MessagePorts to another worker
@@ -145,8 +142,9 @@ export interface ReplicaService extends ServerLogReplica {
    * Connects a client: this page's own (`page`), or a thin client, a page without a replica
    * (`peer`), which keeps its session alive with its own pings. Frames are ArrayBuffers, and null
    * means that the other side has closed. `relayPort` is a thin client's port for channel messages.
+   * A number as `port` names one of the worker's `directPorts`.
    */
-  connectClient(port: MessagePort, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void>
+  connectClient(port: MessagePort | number, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void>
   /**
    * Answers this page's reads that set no watch from the replica's tree, without a session. An
    * answer is null if the read needs a session.
@@ -255,7 +253,15 @@ export interface WaitNotice {
   readonly bytesRead?: number
 }
 
-/** The events that the worker sends to its page, in order, over one port. */
+/**
+ * Carries an event by the worker's own `postMessage`. A MessagePort would not do, because in WebKit
+ * all ports die together with the databases, and the page must learn of that.
+ */
+export interface EventMessage {
+  readonly event: WorkerEvent
+}
+
+/** The events that the worker sends to its page, in order. */
 export type WorkerEvent =
   /**
    * Sent every 250 ms, or every second to the hidden page of a caught-up observer. The page uses it
@@ -306,8 +312,7 @@ export type WorkerEvent =
    */
   | { readonly kind: 'logReplaced' }
   /**
-   * The last event in all other cases. `databaseClosed` is true if the browser has closed the log's
-   * database. If the database still exists, a new worker can use it once this worker has released
-   * its lock.
+   * The last event in all other cases. `mayRestart` is true after a storage failure that may be
+   * temporary. A new worker can open the log once this worker has released its lock.
    */
-  | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly databaseClosed?: boolean }
+  | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly mayRestart?: boolean }

@@ -65,7 +65,7 @@ export interface ServiceParts {
   /** Creates an empty state machine: the tree and its sessions. */
   server(): ReplicaServer
   platform(): Platform
-  pipe(port: MessagePort): ClientPipe
+  pipe(port: MessagePort | number): ClientPipe
   readonly locks: LockManager
   /** Omitted if this replica stores no task files. */
   files?(context: FilesContext): TaskFiles
@@ -81,8 +81,8 @@ export interface ServiceParts {
 /** The Service's components, which exist once `start` has succeeded. */
 export interface Running {
   readonly ensemble: EnsembleId
-  /** Resolves when the browser has closed the log's database. */
-  readonly closed: Promise<void> | undefined
+  /** See `Claim.mayReopen`. */
+  readonly mayReopen: (() => boolean) | undefined
   readonly platform: Platform
   readonly replica: Replica
   /** Copies the log to and from signaling servers. */

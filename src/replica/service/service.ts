@@ -13,7 +13,6 @@ import { adoptionLock } from '../../storage/names.ts'
 import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts'
 import type { ReplicaListener, ReplicaState } from '../api.ts'
 import { ChannelRelay } from '../channels/relay.ts'
-import { wasClosed } from '../closing.ts'
 import { Introducer } from '../links/introducer.ts'
 import { LinkAcceptor, type LinkChannels } from '../links/link-acceptor.ts'
 import { ownHello } from '../links/own-hello.ts'
@@ -37,7 +36,9 @@ const TICK_MS = 250
 const LOCKS_EVERY_MS = 1000
 
 interface Parts extends ServiceParts {
-  claim(options: StartOptions): Promise<ClaimedReplica & Partial<Pick<Claim, 'closed'>>>
+  claim(options: StartOptions): Promise<ClaimedReplica & Partial<Pick<Claim, 'mayReopen'>>>
+  /** Sends an event to the page. */
+  post(event: WorkerEvent): void
 }
 
 const OTHER_HISTORY =
@@ -59,13 +60,14 @@ export class Service implements ReplicaService {
   readonly #parts: Parts
   /** Null until `start` has created the replica. */
   #started: Running | null = null
-  #post: (event: WorkerEvent) => void = () => {}
+  readonly #post: Parts['post']
   /** The replica that has this worker's task dispatcher: the page's own, or an adopted one. */
   #dispatching: Replica | null = null
   readonly #stops: (() => void)[] = []
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#post = parts.post
   }
 
   async hello(build: string): Promise<void> {
@@ -73,9 +75,8 @@ export class Service implements ReplicaService {
       throw new KeeperError('UpdateNeeded', `The page is ${build} and its worker ${BUILD}: reload the page.`)
   }
 
-  async start(options: StartOptions, events: MessagePort): Promise<Started> {
+  async start(options: StartOptions): Promise<Started> {
     if (this.#started !== null) throw new KeeperError('BadArguments', 'This worker has been started already.')
-    this.#post = (event) => events.postMessage(event)
     // Lock a replica id of this browser, and open its log.
     const claim = await this.#parts.claim(options)
     const { formerSessions = [] } = options
@@ -101,7 +102,7 @@ export class Service implements ReplicaService {
     this.#running.introducer.say(to, text)
   }
 
-  async connectClient(port: MessagePort, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void> {
+  async connectClient(port: MessagePort | number, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void> {
     const { replica, relay } = this.#running
     const pipe = this.#parts.pipe(port)
     const served =
@@ -260,7 +261,7 @@ export class Service implements ReplicaService {
   ): Started {
     // No closure may capture `claim` itself, because that would keep the whole recovered log in
     // memory.
-    const { recovered, browser, lock, closed, release, discard } = claim
+    const { recovered, browser, lock, mayReopen, release, discard } = claim
     const { ensemble, replica: self, incarnation } = recovered
     const platform = this.#parts.platform()
     const server = this.#parts.server()
@@ -348,7 +349,7 @@ export class Service implements ReplicaService {
     const witness = new Witness({ ensemble, main: replica, server, browser, platform })
     this.#started = {
       ensemble,
-      closed,
+      mayReopen,
       platform,
       replica,
       serverLog: new ServerLogSync(replica, claim.log, ensemble, server, this.#parts.server, () =>
@@ -436,10 +437,8 @@ export class Service implements ReplicaService {
         // The replica has ended in order to restart from a signaling server's log.
         if (why === null && this.#started?.serverLog.hasReplacedLog) return this.#post({ kind: 'logReplaced' })
         const error = why === null ? null : errorData(why)
-        if (error?.code !== 'StorageFailed') return this.#post({ kind: 'ended', error })
-        // If the browser has merely closed the database, another worker may be able to reopen it.
-        const { platform, closed } = this.#running
-        void wasClosed(platform, closed).then((databaseClosed) => this.#post({ kind: 'ended', error, databaseClosed }))
+        const mayRestart = error?.code === 'StorageFailed' && this.#started?.mayReopen?.() === true
+        this.#post({ kind: 'ended', error, mayRestart })
       },
     }
   }

@@ -1,3 +1,4 @@
+import { isWebKit } from '../../base/engine.ts'
 import type { Platform } from '../api.ts'
 
 /**
@@ -5,9 +6,7 @@ import type { Platform } from '../api.ts'
  * timers are not throttled when its page is hidden.
  */
 export function workerPlatform(): Platform {
-  const turns: (() => void)[] = []
-  const { port1, port2 } = new MessageChannel()
-  port1.onmessage = () => turns.shift()?.()
+  const turns = new Turns()
   const every = sharedTimers()
   return {
     now: () => performance.now(),
@@ -15,18 +14,61 @@ export function workerPlatform(): Platform {
     entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
     every: (ms, tick) =>
       every(ms, () => {
-        // In WebKit, another process forwards the messages of a MessageChannel, and they are lost
-        // if that process ends. So post again while a `soon` callback is pending. An extra message
-        // is harmless.
-        if (turns.length > 0) port2.postMessage(null)
+        turns.check()
         tick()
       }),
-    // A message that the worker posts to itself runs after those already queued, and without a
-    // timer's minimum delay.
-    soon: (turn) => {
-      turns.push(turn)
-      port2.postMessage(null)
-    },
+    soon: (turn) => turns.add(turn),
+  }
+}
+
+/** A message to this thread counts as lost after this many milliseconds. */
+const LOST_AFTER_MS = 200
+
+/**
+ * Runs callbacks in later tasks, in order. A message that the worker posts to itself runs after
+ * those already queued, and without a timer's minimum delay. In WebKit such a message costs several
+ * times as much as a timer, which has no minimum delay there unless it is nested in other timers.
+ */
+class Turns {
+  readonly #waiting: (() => void)[] = []
+  readonly #prefersTimers = isWebKit()
+  #isInTurn = false
+  #channel = this.#open()
+  /** When `check` first found a callback waiting, if none has run since. */
+  #stalledSince: number | null = null
+
+  add(turn: () => void): void {
+    this.#waiting.push(turn)
+    if (this.#prefersTimers && !this.#isInTurn) setTimeout(() => this.#runNext())
+    else this.#channel.port2.postMessage(null)
+  }
+
+  /**
+   * Replaces the channel if it has stopped delivering. In WebKit, another process forwards its
+   * messages. If that process ends, they are lost, and newer versions close the ports too.
+   */
+  check(): void {
+    if (this.#waiting.length === 0) return
+    this.#stalledSince ??= performance.now()
+    if (performance.now() - this.#stalledSince < LOST_AFTER_MS) return
+    this.#channel.port1.close()
+    this.#channel = this.#open()
+    for (const _ of this.#waiting) this.#channel.port2.postMessage(null)
+    // If messages are merely slow, every channel might be replaced before it has delivered one.
+    this.#runNext()
+  }
+
+  #open(): MessageChannel {
+    const channel = new MessageChannel()
+    channel.port1.onmessage = () => this.#runNext()
+    return channel
+  }
+
+  #runNext(): void {
+    this.#stalledSince = null
+    this.#isInTurn = true
+    this.#waiting.shift()?.()
+    this.#isInTurn = false
   }
 }
 

@@ -2,6 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { Sessions } from '../../../src/client/sessions.ts'
+import { pageClock } from '../../../src/keeper/page/clock.ts'
 import { ReopeningTab } from '../../../src/keeper/tab/reopening-tab.ts'
 import type { Tab } from '../../../src/keeper/tab/tab.ts'
 import { ManualClock, ScriptedServer, STAT, settled } from '../client/scripted-server.ts'
@@ -156,6 +157,39 @@ test('after the browser closes the database, a new replica starts and takes over
   expect(page.released).toEqual([])
   expect(await page.backing.connect()).toBe('next')
   expect([await kept, page.attempts(), page.released, page.told]).toEqual(['kept', 3, ['first'], []])
+})
+
+/** Fails each replica after it has run for `lasts` milliseconds. Returns the pauses before the restarts. */
+async function failRepeatedly(lasts: number, times: number) {
+  await import('../../../src/keeper/tab/closed-storage.ts')
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] })
+  const clock = vi.spyOn(pageClock, 'now').mockImplementation(() => Date.now())
+  const pauses: number[] = []
+  let failedAt = 0
+  const page = interruptedPage(async (): Promise<Tab> => {
+    pauses.push(Date.now() - failedAt)
+    return page.first.tab
+  })
+  for (let n = 0; n < times && page.told.length === 0; n++) {
+    failedAt = Date.now()
+    page.interrupt()
+    await vi.dynamicImportSettled()
+    await vi.runAllTimersAsync()
+    await vi.advanceTimersByTimeAsync(lasts)
+  }
+  clock.mockRestore()
+  return { pauses, told: page.told }
+}
+
+test('storage that fails after each start is restarted with backoff, and then given up', async () => {
+  expect(await failRepeatedly(100, 20)).toEqual({
+    pauses: [0, 250, 500, 1000, 2000, 4000, 8000],
+    told: [expect.stringMatching(/^StorageFailed: .* still fails after 7 restarts \(closed\)/)],
+  })
+})
+
+test('occasional storage failures never reach the limit', async () => {
+  expect(await failRepeatedly(10_000, 20)).toEqual({ pauses: Array(20).fill(0), told: [] })
 })
 
 test('when the browser deletes the data, the page is notified immediately, and nothing restarts', async () => {

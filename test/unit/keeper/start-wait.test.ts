@@ -21,7 +21,7 @@ test('each reason is reported once, and none after the end', () => {
   what = 'tab'
   vi.advanceTimersByTime(3000)
   what = 'storage'
-  vi.advanceTimersByTime(30_000)
+  vi.advanceTimersByTime(15_000)
   expect(told).toEqual([expect.stringContaining('another tab'), expect.stringContaining('disk is slow')])
   stop()
   what = 'tab'

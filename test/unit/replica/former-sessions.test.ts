@@ -33,6 +33,7 @@ async function page(
     adopt: async () => null,
     storedReplicas: (_, ensemble) => storedReplicas('shop', ensemble, databases),
     server: () => new Server(),
+    post: (event) => port1.postMessage(event),
     platform: workerPlatform,
     pipe: (port) => port as never,
     locks: locks as unknown as LockManager,
@@ -44,10 +45,7 @@ async function page(
   const serves = new Promise<void>((resolve) => {
     port2.on('message', (event: WorkerEvent) => event.kind === 'changed' && event.state.serving && resolve())
   })
-  const started = await service.start(
-    { ensemble: 'shop', voters: 3, create: 'auto', formerSessions },
-    port1 as unknown as MessagePort,
-  )
+  const started = await service.start({ ensemble: 'shop', voters: 3, create: 'auto', formerSessions })
   const connect = async () => {
     await serves
     const [mine, theirs] = memoryPipe()

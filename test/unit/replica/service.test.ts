@@ -1,5 +1,4 @@
 import 'fake-indexeddb/auto'
-import { MessageChannel } from 'node:worker_threads'
 import { expect, it } from 'vitest'
 import { BUILD } from '../../../src/base/build.ts'
 import { KeeperError } from '../../../src/base/errors.ts'
@@ -24,6 +23,7 @@ const service = () =>
       storedReplicas: never,
       server: () => new Server(),
       platform: workerPlatform,
+      post: never,
       pipe: never,
       locks: { request: never, query: never },
       leading: never,
@@ -40,9 +40,7 @@ it('accepts a page of its own version, and asks any other to reload', async () =
 })
 
 it('returns errors as data, with code and path', async () => {
-  const { port1, port2 } = new MessageChannel()
-  const refused = await service().start(options, port1 as unknown as MessagePort)
-  port2.close()
+  const refused = await service().start(options)
   expect(refused).toEqual({ ok: false, error: { code: 'StorageFailed', message: 'the disk is full', path: 'log' } })
 })
 
@@ -83,19 +81,18 @@ it.each(['close', 'discard'] as const)(
       server: () => new Server(),
       platform: workerPlatform,
       pipe: never,
+      post: () => undefined,
       locks: locks as unknown as LockManager,
       leading: () => undefined,
       notLeading: () => undefined,
       exit: () => undefined,
     })
-    const { port1, port2 } = new MessageChannel()
-    const { replica } = await running.start(options, port1 as unknown as MessagePort)
+    const { replica } = await running.start(options)
     await running[end]()
     const next = await claim()
     expect(next.recovered.replica === replica).toBe(end === 'close')
     await Promise.all([running.close(), running.close()])
     // The second call has not released the identity that the next page has claimed.
     expect((await claim()).recovered.replica).not.toBe(next.recovered.replica)
-    port2.close()
   },
 )

@@ -9,6 +9,8 @@ import type { WorkerEvent } from '../../../src/replica/service/service-api.ts'
 import { workerPlatform } from '../../../src/replica/service/worker-platform.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import { storedReplicas } from '../../../src/storage/database.ts'
+import { openIndexedDbLog } from '../../../src/storage/indexeddb-txn-log.ts'
+import { databaseName } from '../../../src/storage/names.ts'
 import { browser } from './parent.ts'
 
 /** A worker whose replica runs, and the connections that it has opened to databases. */
@@ -29,6 +31,7 @@ async function worker(here: ReturnType<typeof browser>, join: Parameters<Service
       adopt: async () => null,
       storedReplicas: (_, ensemble) => storedReplicas('shop', ensemble, here.databases),
       server: () => new Server(),
+      post: (event) => port1.postMessage(event),
       platform: workerPlatform,
       pipe: () => {
         throw new Error('not reached')
@@ -45,7 +48,7 @@ async function worker(here: ReturnType<typeof browser>, join: Parameters<Service
       if (event.kind === 'ended') resolve(event)
     })
   })
-  const started = await service.start(join, port1 as unknown as MessagePort)
+  const started = await service.start(join)
   vi.restoreAllMocks()
   const closeDatabases = (): void => {
     for (const one of opened) forceCloseDatabase(one as never)
@@ -60,13 +63,37 @@ it('a replica reports that the browser closed its database, and the next worker 
   const { service, started, ended, closeDatabases, hangUp } = await worker(here, first)
   if (!started.ok) throw new Error(started.error.message)
   closeDatabases()
-  expect(await ended).toMatchObject({ databaseClosed: true, error: { code: 'StorageFailed' } })
+  expect(await ended).toMatchObject({ mayRestart: true, error: { code: 'StorageFailed' } })
   await service.close()
   const next = await worker(here, { ...first, create: 'never', join: started.value.ensemble, known: true })
   expect(next.started).toMatchObject({ ok: true, value: { replica: started.value.replica } })
   await next.service.close()
   hangUp()
   next.hangUp()
+})
+
+it.each([
+  ['UnknownError', true],
+  ['QuotaExceededError', false],
+])('after a write has failed with %s, a restart is advised: %s', async (name, mayRestart) => {
+  const { service, ended, hangUp } = await worker(browser(), first)
+  const failing = vi.spyOn(IDBObjectStore.prototype, 'put').mockImplementation(() => {
+    throw new DOMException('refused', name)
+  })
+  expect(await ended).toMatchObject({ mayRestart, error: { message: expect.stringContaining(name) } })
+  failing.mockRestore()
+  await service.close()
+  hangUp()
+})
+
+it('a replica whose log was taken over does not restart', async () => {
+  const here = browser()
+  const { service, started, ended, hangUp } = await worker(here, first)
+  if (!started.ok) throw new Error(started.error.message)
+  const next = await openIndexedDbLog(here.databases, databaseName('shop', started.value))
+  expect(await ended).toMatchObject({ mayRestart: false, error: { code: 'StorageFailed' } })
+  await Promise.all([service.close(), next?.log.close()])
+  hangUp()
 })
 
 it('the next worker of the page does not start an empty replica if the browser has deleted the data', async () => {

@@ -60,6 +60,10 @@ export class MemoryJournals implements JournalFiles {
     return this.files.get(nameOf(identity))?.bytes ?? null
   }
 
+  async untilClosed(identity: Identity): Promise<boolean> {
+    return this.files.get(nameOf(identity))?.open !== true
+  }
+
   async remove(identity: Identity): Promise<void> {
     this.files.delete(nameOf(identity))
   }

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
@@ -51,6 +51,12 @@ const retired = (shape: Shape = {}) => log(2, { config: config(3, '1,2'), last: 
 describe('the log of a replica that has lost its vote', () => {
   it('is deleted immediately', () => {
     expect(isDeleted(retired())).toBe(true)
+  })
+
+  it('is deleted only after a week in WebKit, where a reloaded tab may keep it open', () => {
+    vi.stubGlobal('navigator', { userAgent: 'AppleWebKit/605' })
+    onTestFinished(() => void vi.unstubAllGlobals())
+    expect([isDeleted(retired()), isDeleted(retired({ days: 8 }))]).toEqual([false, true])
   })
 
   it.each<[string, Shape]>([
