@@ -2,6 +2,12 @@
 export interface Browser {
   /** As the browser tells it. */
   readonly version: string
+  /** The id of its main process. */
+  readonly pid: number
+  /** Is called with each line that a page writes to its console. */
+  onlog: (line: string) => void
+  /** Kills all of its processes together. */
+  kill(): Promise<void>
   tab(): Promise<Tab>
   /** Ends the browser as a user does. What it stored stays. */
   close(): Promise<void>

@@ -82,12 +82,16 @@ async function fetchChromium(version: string): Promise<Chromium> {
 }
 
 /** Starts Chromium or Firefox. */
-async function launch(options: LaunchOptions): Promise<Browser> {
-  const { browser, close } = await startBrowser(options)
-  return {
+export async function launch(options: LaunchOptions): Promise<Browser> {
+  const { browser, close, kill } = await startBrowser(options)
+  const launched: Browser = {
+    pid: browser.process()?.pid as number,
+    onlog: () => undefined,
+    kill,
     version: await browser.version(),
     async tab() {
       const page = await browser.newPage()
+      page.on('console', (message) => launched.onlog(message.text()))
       return {
         goto: async (url) => void (await page.goto(url)),
         reload: async () => void (await page.reload()),
@@ -98,4 +102,5 @@ async function launch(options: LaunchOptions): Promise<Browser> {
     },
     close,
   }
+  return launched
 }

@@ -11,9 +11,8 @@ import { ENGINES, type Engine } from './engines.ts'
 import { Play } from './play.ts'
 import { serveApplication } from './site.ts'
 import { STORIES } from './stories.ts'
+import { Trail, within } from './trail.ts'
 
-/** A story that takes longer hangs. On busy cores, starting a second Firefox can take a minute. */
-const PATIENCE_MS = 180_000
 const top = fileURLToPath(new URL('../../..', import.meta.url))
 
 const onlyLacks = process.argv.includes('--lacks')
@@ -25,21 +24,14 @@ const chosen = <T>(all: readonly T[], nameOf: (one: T) => string): readonly T[] 
 const engines = chosen(ENGINES, ({ name }) => name)
 const stories = chosen(Object.entries(STORIES), ([title]) => title)
 
-async function within<T>(promise: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`It took more than ${PATIENCE_MS / 1000} s.`)), PATIENCE_MS)
-  })
-  return await Promise.race([promise, late]).finally(() => clearTimeout(timer))
-}
-
 /** Plays all stories in one browser. Resolves with a cell of the table for each. */
 async function playAll(engine: Engine, site: string, folder: string): Promise<Map<string, string>> {
+  const trail = new Trail()
   const start = async (profile: string): Promise<Browser> => {
     const browser = await within(engine.start(join(folder, engine.name, profile)))
     if (!browser.version.startsWith(engine.version))
       throw new Error(`${engine.name} was to be tested, and this is ${browser.version}.`)
-    return browser
+    return trail.follow(browser, `${profile} browser`)
   }
   const cells = new Map<string, string>()
   let browser = await start('own')
@@ -57,6 +49,7 @@ async function playAll(engine: Engine, site: string, folder: string): Promise<Ma
       cells.set(title, 'FAILED')
       process.exitCode = 1
       console.log(`FAILED  ${title} (${took()})\n${error instanceof Error ? (error.stack ?? error.message) : error}`)
+      console.log(trail.report())
       await within(play.end()).catch(() => undefined)
     }
     browser = play.browser

@@ -2,26 +2,44 @@ import { readdirSync, readFileSync } from 'node:fs'
 import type { Tab } from './browser.ts'
 
 interface Stat {
+  /** The first 15 characters of the program's name. */
+  readonly program: string
   readonly parent: number
   /** Processor time, in hundredths of a second. */
   readonly busy: number
 }
 
-/** All processes that this one has started, and those that these have started. */
-function descendants(): ReadonlyMap<number, Stat> {
+/** The process `root`, unless it is this one, and all of its descendants. */
+function descendants(root = process.pid): ReadonlyMap<number, Stat> {
   const all = new Map<number, Stat>()
   for (const name of readdirSync('/proc').filter((one) => /^\d+$/.test(one)))
     try {
       // The name, in brackets, may hold anything. See proc(5).
-      const [, fields = ''] = /.*\) (.*)/s.exec(readFileSync(`/proc/${name}/stat`, 'utf8')) ?? []
+      const [, program = '', fields = ''] = /\((.*)\) (.*)/s.exec(readFileSync(`/proc/${name}/stat`, 'utf8')) ?? []
       const [, parent, , , , , , , , , , user, system] = fields.split(' ').map(Number)
-      all.set(Number(name), { parent: parent ?? 0, busy: (user ?? 0) + (system ?? 0) })
+      all.set(Number(name), { program, parent: parent ?? 0, busy: (user ?? 0) + (system ?? 0) })
     } catch {
       // It has ended meanwhile.
     }
-  const isOurs = (pid: number): boolean => pid === process.pid || (all.has(pid) && isOurs(all.get(pid)?.parent ?? 0))
+  const isOurs = (pid: number): boolean => pid === root || (all.has(pid) && isOurs(all.get(pid)?.parent ?? 0))
   return new Map([...all].filter(([pid]) => pid !== process.pid && isOurs(pid)))
 }
+
+/** Kills a browser's processes, or only those whose program's name has this prefix. Returns their number. */
+export function killFamily(root: number, prefix = ''): number {
+  const victims = [...descendants(root)].filter(([, { program }]) => program.startsWith(prefix))
+  for (const [pid] of victims)
+    try {
+      process.kill(pid, 'SIGKILL')
+    } catch {
+      // It has ended together with its parent.
+    }
+  return victims.length
+}
+
+/** The CPU time that a browser's running processes have used, in milliseconds. */
+export const cpuTime = (root: number): number =>
+  [...descendants(root).values()].reduce((sum, { busy }) => sum + 10 * busy, 0)
 
 /**
  * The process in which a tab's page runs. No browser tells it, so the page computes for a moment,

@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { SWITCH_ON } from '../../browser/debug-log.ts'
 import { buildPackage } from '../../fixtures/prebuilt.ts'
 import { run } from '../package/run.ts'
 import { type Site, serveFolder } from '../package/static-server.ts'
@@ -18,6 +19,7 @@ const APPLICATION = `<!doctype html>
     <title>An application</title>
     <script type="importmap">{ "imports": { "tabkeeper": "${LIBRARY}" } }</script>
     <script>
+      ${SWITCH_ON}
       window.troubles = []
       addEventListener('error', ({ message, error }) => troubles.push(error?.stack ?? message))
       addEventListener('unhandledrejection', ({ reason }) => troubles.push(reason?.stack ?? String(reason)))

@@ -31,6 +31,7 @@ class Tab:
         self.view.get_settings().set_property(
             "hardware-acceleration-policy", WebKit2.HardwareAccelerationPolicy.NEVER
         )
+        self.view.get_settings().set_enable_write_console_messages_to_stdout(True)
         self.view.connect("load-changed", self.loaded)
         self.view.connect("load-failed", self.failed)
         self.loading = None

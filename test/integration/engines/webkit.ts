@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import type { Browser } from './browser.ts'
+import { killFamily } from './process.ts'
 
 const SCRIPT = fileURLToPath(new URL('./webkit-browser.py', import.meta.url))
 /** Debian's own Python, because another one does not find Debian's packages. */
@@ -22,7 +24,7 @@ export async function launchWebKit(profile: string): Promise<Browser> {
   const displayEnded = endOf(display)
   const number = await firstLine(display)
   const child = spawn(PYTHON, [SCRIPT, profile], {
-    stdio: ['pipe', 'ignore', 'inherit', 'pipe'],
+    stdio: ['pipe', 'ignore', 'pipe', 'pipe'],
     env: { ...process.env, DISPLAY: `:${number}`, GDK_BACKEND: 'x11', NO_AT_BRIDGE: '1', GIO_USE_PORTALS: '0' },
   })
   const waiting = new Map<number, (answer: Answer) => void>()
@@ -42,7 +44,21 @@ export async function launchWebKit(profile: string): Promise<Browser> {
       waiting.set(id, ({ value, error }) => (error === undefined ? resolve(value) : reject(new Error(error))))
       child.stdin?.write(`${JSON.stringify({ id, kind, tab, text })}\n`)
     })
-  return {
+  // An order may be sent to a browser that has just been killed.
+  child.stdin?.on('error', () => undefined)
+  const pid = child.pid as number
+  const output = createInterface({ input: child.stderr as Readable })
+  // All processes inherit the standard error stream, so it closes when the last one has exited.
+  const allEnded = once(output, 'close')
+  // Until the browser has answered, its output explains why it does not start.
+  output.on('line', console.error)
+  const browser: Browser = {
+    pid,
+    onlog: () => undefined,
+    async kill() {
+      killFamily(pid)
+      await Promise.all([ended, displayEnded, allEnded])
+    },
     version: `WebKitGTK/${await ask('version')}`,
     async tab() {
       const tab = ++last
@@ -62,6 +78,9 @@ export async function launchWebKit(profile: string): Promise<Browser> {
       await displayEnded
     },
   }
+  // WebKit writes the pages' consoles to that stream too.
+  output.off('line', console.error).on('line', (line) => browser.onlog(line.replace(/^.*?CONSOLE (LOG|DEBUG) /, '')))
+  return browser
 }
 
 /** WebKit passes on the message of an error that was thrown, but not its stack. */

@@ -1,14 +1,16 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
-// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs]`
+// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs] [--engine webkit|firefox]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { serve } from '../../browser/serve.ts'
 import { MUTANTS } from '../../simulation/mutants.ts'
+import { ENGINES } from '../engines/engines.ts'
 import { HOSTS } from '../servers/hosts.ts'
 import { Cluster } from './cluster.ts'
 import { FAULTS } from './faults.ts'
-import { JOB_FAULTS } from './jobs/faults.ts'
+import { jobFaultsOf } from './jobs/faults.ts'
+import { Pool } from './jobs/pool.ts'
 import { runJobs } from './jobs/run.ts'
 import { run } from './run.ts'
 
@@ -18,6 +20,7 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '60' },
     store: { type: 'string', default: 'leveldb' },
     workload: { type: 'string', default: 'tree' },
+    engine: { type: 'string' },
     only: { type: 'string' },
     mutant: { type: 'string' },
   },
@@ -26,8 +29,9 @@ const [from = Number.NaN, to = from] = values.seeds.split('-').map(Number)
 const seconds = Number(values.seconds)
 const store = values.store as keyof typeof HOSTS
 const hasJobs = values.workload === 'jobs'
+const engine = ENGINES.find(({ name }) => values.engine && name.toLowerCase().startsWith(values.engine))
 const possible = hasJobs
-  ? Object.keys(JOB_FAULTS)
+  ? jobFaultsOf(engine?.name)
   : Object.keys(FAULTS).filter((name) => !FAULTS[name]?.needsPostgres || store === 'postgres' || store === 'pgbouncer')
 const names = values.only?.split(',') ?? possible
 const mutant = MUTANTS.find(({ name }) => name === values.mutant)
@@ -39,6 +43,10 @@ function refuse(problem: string): never {
 if (!(from <= to && seconds > 0))
   refuse('--seeds takes a number or a range such as 1-10, and --seconds a positive number.')
 if (!hasJobs && values.workload !== 'tree') refuse('--workload takes tree or jobs.')
+if (values.engine !== undefined && !(hasJobs && engine))
+  refuse('--engine takes webkit or firefox, and needs --workload jobs.')
+const lacks = engine?.lacks()
+if (lacks) refuse(lacks)
 if (!(store in HOSTS)) refuse(`--store takes one of: ${Object.keys(HOSTS).join(', ')}`)
 if (names.some((name) => !possible.includes(name))) refuse(`--only takes some of: ${possible.join(',')}`)
 if (values.mutant !== undefined && mutant === undefined)
@@ -48,10 +56,10 @@ const site = await serve(undefined, mutant)
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
   const { violations, summary, trace } = hasJobs
-    ? await runJobs(site.origin, HOSTS[store](), seed, seconds, names)
+    ? await runJobs(new Pool(site.origin, engine ? { engine } : { server: HOSTS[store]() }), seed, seconds, names)
     : await run(new Cluster(site.origin, HOSTS[store]()), seed, seconds, names)
   const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
-  const file = `out/nemesis-${values.workload}-${store}-${seed}.log`
+  const file = `out/nemesis-${values.workload}-${values.engine ?? store}-${seed}.log`
   mkdirSync('out', { recursive: true })
   writeFileSync(file, `${trace.join('\n')}\n`)
   console.log(`seed ${seed} ${broken.length === 0 ? 'passed' : `FAILED, see ${file}`}: ${summary}`)

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { killFamily } from '../../engines/process.ts'
 import { suspend } from '../faults.ts'
 import type { Device, Pool, Tab } from './pool.ts'
 
@@ -13,20 +14,18 @@ interface Strike {
 /** Each fault strikes a member or the guest. Tabs that it ends are opened again afterwards. */
 export const JOB_FAULTS: Readonly<Record<string, (strike: Strike) => Promise<void>>> = {
   async 'close a tab'({ pool, device, tab, ms }) {
-    await pool.abandon(device, tab).page.close()
+    await pool.abandon(device, tab).close()
     await sleep(ms / 3)
   },
   async 'reload a tab'({ pool, device, tab }) {
-    const { page } = pool.abandon(device, tab)
-    await page.reload()
-    await page.waitForFunction('"tabkeeper" in window', { polling: 50 })
-    pool.join(device, tab.puppet)
+    await pool.abandon(device, tab).reload()
+    pool.join(device, tab.page)
   },
   async 'crash a tab'({ pool, device, tab, ms }) {
-    process.kill(pool.abandon(device, tab).pid, 'SIGKILL')
+    process.kill(await pool.abandon(device, tab).pid(), 'SIGKILL')
     await sleep(ms / 3)
   },
-  'suspend a tab': ({ tab, ms }) => suspend(tab.puppet.pid, ms),
+  'suspend a tab': async ({ tab, ms }) => suspend(await tab.page.pid(), ms),
   // A browser leads a process group.
   'suspend the browser': ({ device, ms }) => suspend(-device.browser.pid, ms),
   async 'kill the browser'({ pool, device, ms }) {
@@ -34,8 +33,28 @@ export const JOB_FAULTS: Readonly<Record<string, (strike: Strike) => Promise<voi
     await sleep(ms / 3)
   },
   async 'kill the server'({ pool: { server }, ms }) {
-    await server.kill()
+    await server?.kill()
     await sleep(ms / 2)
-    await server.start()
+    await server?.start()
   },
+  // iOS does these two to a browser in the background.
+  'abort transactions': async ({ pool, tab }) => void (await pool.call(tab, 'abortTransactions')),
+  async 'kill the network process'({ pool, device }) {
+    device.blobLosses++
+    if (killFamily(device.browser.pid, 'WebKitNetwork') === 0) pool.failures.push('there is no network process')
+  },
+}
+
+/** Returns the faults for an engine's name, or for the pool of Chromiums. */
+export function jobFaultsOf(engine: string | undefined): readonly string[] {
+  const common = ['close a tab', 'reload a tab']
+  if (engine === undefined)
+    return [...common, 'crash a tab', 'suspend a tab', 'suspend the browser', 'kill the browser', 'kill the server']
+  // Only WebKit has its storage in a process that it can survive.
+  return [
+    ...common,
+    'kill the browser',
+    'abort transactions',
+    ...(engine.startsWith('WebKit') ? ['kill the network process'] : []),
+  ]
 }

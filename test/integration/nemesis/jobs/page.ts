@@ -1,5 +1,6 @@
 // What the run asks its pages to do. Each page imports this module from the test server.
-import type { KeeperError, KeeperOpenOptions } from '../../../../src/index.ts'
+import type { KeeperError } from '../../../../src/index.ts'
+import { faultyWorker, strike } from '../../../browser/pages/storage-faults.ts'
 import { type Answer, file, pause, short } from './handlers.ts'
 
 export interface JobName {
@@ -10,7 +11,11 @@ export interface JobName {
 const ITEMS = { file: 60, short: 1000 }
 
 const queue = () => window.keeper.queue('work')
-const onNotice = ({ code, message }: { code: string; message: string }): void => console.log(`${code}: ${message}`)
+let tabName = ''
+const say = (line: string): void => console.log(`${tabName} ${line}`)
+const onNotice = ({ code, message }: { code: string; message: string }): void => say(`${code}: ${message}`)
+addEventListener('error', ({ message }) => say(`Uncaught: ${message}`))
+addEventListener('unhandledrejection', ({ reason }) => say(`Uncaught: ${reason}`))
 
 /** Most files are small enough to share a pack, and each tenth one is not. */
 const content = ({ kind, id }: JobName, index: number): string =>
@@ -35,21 +40,33 @@ async function pathsBelow(path: string): Promise<string[]> {
   return [...paths, ...(await Promise.all(paths.map(pathsBelow))).flat()]
 }
 
-export async function beMember(options: KeeperOpenOptions): Promise<void> {
-  window.keeper = await window.tabkeeper.Keeper.open({ ...options, onNotice })
-  window.keeper.addEventListener('state', ({ detail }) => console.log(`${detail.state}: ${detail.reason}`))
+/** Resolves when this page can write. The job also makes it load the code that `add` needs. */
+export async function probe(): Promise<void> {
+  await (await window.keeper.queue('probe').map('none', [])).added
+}
+
+export const abortTransactions = async (): Promise<void> => strike('abort')
+
+export async function beMember({ name, server }: { name: string; server: string | undefined }): Promise<void> {
+  tabName = name
+  const options = server
+    ? { secret: 'a secret of 16 bytes or more', signaling: [server] }
+    : { worker: () => faultyWorker() }
+  window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'jobs', ...options, onNotice })
+  window.keeper.addEventListener('state', ({ detail }) => say(`${detail.state}: ${detail.reason}`))
   const services = await Promise.all([
     queue().worker(new URL('/test/integration/nemesis/jobs/worker.ts', location.href), { slots: 1, speculative: true }),
     queue().worker({ short }, { speculative: true }),
-    queue().serveGuests(),
+    ...(server ? [queue().serveGuests()] : []),
   ])
-  for (const { ended } of services) ended.catch((error) => console.log(`Ended: ${error}`))
+  for (const { ended } of services) ended.catch((error) => say(`Ended: ${error}`))
 }
 
 export const invite = (): Promise<string> =>
   window.keeper.invitation({ role: 'worker', queue: 'work', tasks: ['file', 'short'] })
 
-export async function beGuest(link: string): Promise<void> {
+export async function beGuest({ name, link }: { name: string; link: string }): Promise<void> {
+  tabName = name
   await window.tabkeeper.workFor(link, { file, short }, { slots: 2, onNotice })
 }
 
@@ -69,7 +86,10 @@ export async function check(name: JobName): Promise<{ wrong: string[]; byGuest: 
   const wrong = answers.length === ITEMS[name.kind] ? [] : [`it has ${answers.length} results`]
   const receipts = new Set(await childrenOf(`/receipts/${name.id}`))
   for (const [index, { value, receipt }] of answers.entries()) {
-    const text = typeof value === 'string' ? value : await value.text()
+    const text =
+      typeof value === 'string'
+        ? value
+        : await value.text().catch((error) => Promise.reject({ name: 'Unreadable', message: `${error}` }))
     if (text !== `${content(name, index)}!`) wrong.push(`item ${index} has a wrong result`)
     if (receipt !== null && !receipts.delete(receipt)) wrong.push(`item ${index} lacks what its run has committed`)
   }

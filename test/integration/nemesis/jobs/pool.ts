@@ -1,17 +1,20 @@
 import { Lifetime } from '../../../../src/base/lifetime.ts'
-import { AWAKE, type Puppet, Puppets } from '../../../browser/puppets.ts'
+import type { Engine } from '../../engines/engines.ts'
 import type { ServerHost } from '../../servers/hosts.ts'
+import { chromiumBrowser, engineBrowser, type JobBrowser, type JobPage } from './browsers.ts'
 
 type Operations = typeof import('./page.ts')
 export type Name = keyof Operations
 export type Value<N extends Name> = Awaited<ReturnType<Operations[N]>>
 
 /** No fault of this workload may cause these notices, or end a worker. */
-const ALARMS = /^(SetAside|Diverged|WentBackwards|BadPeer|EnsembleMismatch|WorkerFailed|StorageFailed|Ended): /
+const ALARMS =
+  /^\w+ (SetAside|Diverged|WentBackwards|BadPeer|EnsembleMismatch|WorkerFailed|StorageFailed|Ended|Uncaught): /
 
 export interface Tab {
   readonly name: string
-  readonly puppet: Puppet
+  readonly device: Device
+  readonly page: JobPage
   /** Ends when a fault ends the page. */
   readonly life: Lifetime
   isReady: boolean
@@ -19,15 +22,21 @@ export interface Tab {
 
 export interface Device {
   readonly name: string
-  readonly browser: Puppets
+  readonly browser: JobBrowser
+  /** How often all Blobs of its pages have died. */
+  blobLosses: number
   readonly tabs: Set<Tab>
 }
 
-/** Two browsers with two tabs each, a guest in a third browser, and a signaling server. */
+/**
+ * Two Chromiums with two tabs each, a guest in a third one, and a signaling server. Or only two tabs
+ * of another engine, so that no other browser can make up for what its storage loses.
+ */
 export class Pool {
-  readonly server: ServerHost
-  readonly members: readonly [Device, Device]
-  readonly guest: Device
+  readonly server: ServerHost | null
+  readonly members: readonly Device[]
+  readonly guest: Device | null
+  readonly devices: readonly Device[]
   readonly alarms: string[] = []
   /** The calls that have failed on a healthy page. */
   readonly failures: string[] = []
@@ -36,11 +45,24 @@ export class Pool {
   #link = ''
   #opened = 0
 
-  constructor(origin: string, server: ServerHost) {
-    const device = (name: string): Device => ({ name, browser: new Puppets(origin, AWAKE), tabs: new Set() })
-    this.server = server
-    this.members = [device('A'), device('B')]
-    this.guest = device('G')
+  constructor(origin: string, setting: { readonly server: ServerHost } | { readonly engine: Engine }) {
+    const device = (name: string): Device => {
+      const onlog = (line: string): void => this.#heard(line)
+      const browser =
+        'engine' in setting ? engineBrowser(setting.engine, origin, onlog) : chromiumBrowser(origin, onlog)
+      return { name, browser, blobLosses: 0, tabs: new Set() }
+    }
+    this.server = 'server' in setting ? setting.server : null
+    this.members = (this.server ? ['A', 'B'] : ['A']).map(device)
+    this.guest = this.server && device('G')
+    this.devices = this.guest ? [...this.members, this.guest] : this.members
+  }
+
+  /** Handles a line of a console. Those of page.ts begin with the name of their tab. */
+  #heard(line: string): void {
+    this.log(line)
+    const isLive = ({ tabs }: Device): boolean => [...tabs].some(({ name }) => line.startsWith(`${name} `))
+    if (ALARMS.test(line) && this.devices.some(isLive)) this.alarms.push(line)
   }
 
   get readyTabs(): readonly Tab[] {
@@ -51,39 +73,36 @@ export class Pool {
     this.trace.push(`${((performance.now() - this.#began) / 1000).toFixed(1).padStart(6)} ${line}`)
   }
 
-  async admitGuest(link: string): Promise<void> {
+  async admitGuest(guest: Device, link: string): Promise<void> {
     this.#link = link
-    await this.fill(this.guest)
+    await this.fill(guest)
   }
 
   /** Starts the browser and opens its tabs, as far as they are missing. */
   async fill(device: Device): Promise<void> {
-    if (device.browser.pid === 0) await device.browser.start()
     while (device.tabs.size < (device === this.guest ? 1 : 2)) this.join(device, await device.browser.open())
   }
 
   /** Makes a loaded page a member or the guest, without waiting for that. */
-  join(device: Device, puppet: Puppet): void {
-    const tab: Tab = { name: `${device.name}${++this.#opened}`, puppet, life: new Lifetime(), isReady: false }
+  join(device: Device, page: JobPage): void {
+    const tab: Tab = { name: `${device.name}${++this.#opened}`, device, page, life: new Lifetime(), isReady: false }
     device.tabs.add(tab)
-    puppet.page.on('console', (message) => {
-      if (tab.life.isOver) return
-      this.log(`${tab.name} ${message.text()}`)
-      if (ALARMS.test(message.text())) this.alarms.push(`${tab.name} ${message.text()}`)
-    })
-    puppet.page.on('pageerror', (error) => tab.life.isOver || this.alarms.push(`${tab.name} has an uncaught ${error}`))
-    const options = { ensemble: 'jobs', secret: 'a secret of 16 bytes or more', signaling: [this.server.url] }
-    const joined = device === this.guest ? this.call(tab, 'beGuest', this.#link) : this.call(tab, 'beMember', options)
+    page.onerror = (error) => this.#heard(`${tab.name} Uncaught: ${error}`)
+    const { name } = tab
+    const joined =
+      device === this.guest
+        ? this.call(tab, 'beGuest', { name, link: this.#link })
+        : this.call(tab, 'beMember', { name, server: this.server?.url })
     void joined.then(() => {
       tab.isReady = true
     })
   }
 
   /** Marks a tab as ended. The caller ends it. */
-  abandon(device: Device, tab: Tab): Puppet {
+  abandon(device: Device, tab: Tab): JobPage {
     device.tabs.delete(tab)
     tab.life.end(new Error('the tab has ended'))
-    return tab.puppet
+    return tab.page
   }
 
   async kill(device: Device): Promise<void> {
@@ -91,7 +110,10 @@ export class Pool {
     await device.browser.kill()
   }
 
-  /** Resolves with null if the call fails. Only the end of its page or its session excuses that. */
+  /**
+   * Resolves with null if the call fails. Only the end of its page or its session excuses that, or
+   * the death of Blobs that the application itself holds: inputs to add, and results to read.
+   */
   async call<N extends Name>(
     tab: Tab,
     name: N,
@@ -100,19 +122,22 @@ export class Pool {
     const call = `${name}(${JSON.stringify(input) ?? ''})`
     const program = `import('/test/integration/nemesis/jobs/page.ts').then((page) => page.${call})
       .then((value) => ({ value }), (error) => (error.code ?? error.name) + ': ' + error.message)`
-    const answer = await tab.life.within(tab.puppet.page.evaluate(program)).catch(String)
+    const { blobLosses } = tab.device
+    const answer = await tab.life.within(tab.page.run(program)).catch(String)
     this.log(`${tab.name} ${call.slice(0, 60)} ${typeof answer === 'string' ? answer : 'has returned'}`)
     if (typeof answer !== 'string') return answer as { value: Value<N> }
+    if (tab.device.blobLosses > blobLosses && /^(BadArguments: .* cannot be read|Unreadable: )/.test(answer))
+      return null
     if (!tab.life.isOver && !/^(SessionExpired|ConnectionLoss): /.test(answer))
       this.failures.push(`${tab.name} ${call}: ${answer}`)
     return null
   }
 
   async end(): Promise<void> {
-    for (const device of [...this.members, this.guest]) {
+    for (const device of this.devices) {
       await this.kill(device)
       await device.browser.end()
     }
-    await this.server.end()
+    await this.server?.end()
   }
 }

@@ -1,12 +1,11 @@
 // Adds, checks and deletes jobs without a pause, while faults strike.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../../../simulation/random.ts'
-import type { ServerHost } from '../../servers/hosts.ts'
 import { within } from '../cluster.ts'
 import { type Report, until } from '../run.ts'
 import { JOB_FAULTS } from './faults.ts'
 import type { JobName } from './page.ts'
-import { type Device, Pool, type Tab, type Value } from './pool.ts'
+import type { Device, Pool, Tab, Value } from './pool.ts'
 
 /** Jobs end within this time after the last fault, and their files are gone after as much again. */
 const PATIENCE_MS = 120_000
@@ -25,10 +24,10 @@ class JobsRun {
 
   async #start(): Promise<void> {
     const pool = this.#pool
-    await pool.server.start('--first-start')
-    for (const device of [...pool.members, pool.guest]) {
+    await pool.server?.start('--first-start')
+    for (const device of pool.devices) {
       if (device !== pool.guest) await pool.fill(device)
-      else await pool.admitGuest((await pool.call(pool.readyTabs[0] as Tab, 'invite'))?.value ?? '')
+      else await pool.admitGuest(device, (await pool.call(pool.readyTabs[0] as Tab, 'invite'))?.value ?? '')
       if (!(await until(PATIENCE_MS, async () => [...device.tabs].every(({ isReady }) => isReady))))
         throw new Error(`${device.name} did not open:\n${pool.trace.join('\n')}`)
     }
@@ -70,14 +69,36 @@ class JobsRun {
     while (own.length > 0 && pool.failures.length === 0) {
       await sleep(Math.min(random.int(3000, 13_000), Math.max(0, end - performance.now()) + 10))
       if (performance.now() >= end) return
-      const name = random.pick(own)
-      const tab = random.pick([...device.tabs])
-      const ms = random.pick([1000, 3000, 7000, 13_000])
-      pool.log(`FAULT ${name}: ${tab.name}, ${ms} ms`)
-      this.counts.faults += 1
-      await JOB_FAULTS[name]?.({ pool, device, tab, ms })
-      await pool.fill(device)
+      await this.#strikeOnce(device, random.pick(own), random, [1000, 3000, 7000, 13_000])
     }
+  }
+
+  /**
+   * A single browser gets every fault at least once. All pages must write in between, because a
+   * restart of the browser would hide that they have not recovered from the fault before.
+   */
+  async #strikeInTurn(device: Device, names: readonly string[], end: number): Promise<void> {
+    const pool = this.#pool
+    const random = new Random(this.#seed, device.name)
+    const writes = async (tab: Tab): Promise<boolean> =>
+      tab.isReady && Boolean(await within(PATIENCE_MS, pool.call(tab, 'probe')))
+    for (let turn = 0; ; turn++) {
+      for (const tab of device.tabs)
+        if (!(await until(PATIENCE_MS, () => writes(tab)))) pool.failures.push(`${tab.name} does not recover`)
+      if (pool.failures.length > 0 || (turn >= names.length && performance.now() >= end)) return
+      await sleep(random.int(500, 3000))
+      await this.#strikeOnce(device, names[turn] ?? random.pick(names), random, [1000])
+    }
+  }
+
+  async #strikeOnce(device: Device, name: string, random: Random, durations: readonly number[]): Promise<void> {
+    const pool = this.#pool
+    const tab = random.pick([...device.tabs])
+    const ms = random.pick(durations)
+    pool.log(`FAULT ${name}: ${tab.name}, ${ms} ms`)
+    this.counts.faults += 1
+    await JOB_FAULTS[name]?.({ pool, device, tab, ms })
+    await pool.fill(device)
   }
 
   async #askAll(question: 'leftovers' | 'reasons'): Promise<string[]> {
@@ -95,7 +116,11 @@ class JobsRun {
     const working = Promise.all([this.#work('file'), this.#work('short')])
     const end = performance.now() + 1000 * seconds
     try {
-      await Promise.all([...pool.members, pool.guest].map((device) => this.#strike(device, names, end)))
+      await Promise.all(
+        pool.devices.map((device) =>
+          pool.devices.length === 1 ? this.#strikeInTurn(device, names, end) : this.#strike(device, names, end),
+        ),
+      )
       this.#phase = 'finishing'
       const open = (await within(PATIENCE_MS, working)) ? [] : [...(await this.#askAll('reasons')), 'a call waits']
       let left: string[] = []
@@ -120,16 +145,13 @@ class JobsRun {
 }
 
 /** Runs jobs under the faults of these names for this many seconds. */
-export async function runJobs(
-  origin: string,
-  server: ServerHost,
-  seed: number,
-  seconds: number,
-  names: readonly string[],
-): Promise<Report> {
-  const pool = new Pool(origin, server)
+export async function runJobs(pool: Pool, seed: number, seconds: number, names: readonly string[]): Promise<Report> {
   const run = new JobsRun(pool, seed)
-  const violations = await run.play(seconds, names).finally(() => pool.end())
-  const { faults, jobs, byGuest } = run.counts
-  return { violations, summary: `${faults} faults, ${jobs} jobs, ${byGuest} items by the guest`, trace: pool.trace }
+  try {
+    const violations = await run.play(seconds, names)
+    const { faults, jobs, byGuest } = run.counts
+    return { violations, summary: `${faults} faults, ${jobs} jobs, ${byGuest} items by the guest`, trace: pool.trace }
+  } finally {
+    await pool.end()
+  }
 }

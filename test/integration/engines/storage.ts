@@ -1,0 +1,115 @@
+// `npm run test:webkit -- [--reloads N] [--aborts] [--cost]` tries WebKit's storage: see
+// docs/testing.md.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
+import { SWITCH_ON } from '../../browser/debug-log.ts'
+import { serve } from '../../browser/serve.ts'
+import { openBlank, untilLoaded } from './blank-page.ts'
+import type { Browser, Tab } from './browser.ts'
+import { launch } from './engines.ts'
+import { cpuTime } from './process.ts'
+import { Trail, within } from './trail.ts'
+import { launchWebKit } from './webkit.ts'
+
+const { values } = parseArgs({
+  options: { reloads: { type: 'string', default: '0' }, aborts: { type: 'boolean' }, cost: { type: 'boolean' } },
+})
+const reloads = Number(values.reloads)
+if (!Number.isInteger(reloads) || !(reloads > 0 || values.aborts || values.cost)) {
+  console.error('Pass --reloads with a positive number, --aborts or --cost.')
+  process.exit(2)
+}
+
+const site = await serve()
+const trail = new Trail()
+const counts = { passed: 0, failed: 0 }
+
+const call = (tab: Tab, text: string): Promise<unknown> =>
+  within(trail.step(text, tab.run(`import('/test/browser/pages/storage-faults.ts').then((page) => page.${text})`)))
+
+/** Runs one trial in a new profile, and prints its summary. */
+async function trial(
+  start: (profile: string) => Promise<Browser>,
+  act: (tab: Tab, browser: Browser) => Promise<string>,
+): Promise<void> {
+  const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-storage-'))
+  const browser = await start(profile)
+  browser.onlog = trail.log
+  try {
+    console.log(`${browser.version}: ${await act(await openBlank(browser, site.origin), browser)}`)
+    counts.passed++
+  } catch (error) {
+    console.log(`FAILED: ${error}\n${trail.report()}`)
+    counts.failed++
+  } finally {
+    await browser.kill()
+    rmSync(profile, { recursive: true, force: true, maxRetries: 5 })
+  }
+}
+
+async function reloadUnderLoad(tab: Tab): Promise<string> {
+  await tab.run(`(() => { ${SWITCH_ON} })()`)
+  await call(tab, 'checkAndKeepBusy(0)')
+  for (let round = 1; round <= reloads; round++) {
+    await within(
+      trail.step(
+        'reload',
+        tab.reload().then(() => untilLoaded(tab)),
+      ),
+    )
+    await call(tab, `checkAndKeepBusy(${round})`)
+    if (round % 10 === 0) console.log(`${round} reloads after ${Math.round(performance.now() / 1000)} s`)
+  }
+  return `${reloads} reloads have locked nothing and lost nothing`
+}
+
+async function abortEach(tab: Tab): Promise<string> {
+  let aborted = 0
+  while (await call(tab, `jobWithAbort(${aborted + 1}, false)`)) aborted++
+  if (aborted === 0) throw new Error('No transaction was aborted.')
+  return `the job has survived the abort of each of its ${aborted} transactions`
+}
+
+/** Measures the CPU time of the whole browser for sequential calls, as the median of three rounds. */
+async function measureCost(tab: Tab, { pid }: Browser): Promise<string> {
+  await tab.run(
+    `tabkeeper.Keeper.open({ ensemble: 'cost' }).then((one) => (window.keeper = one).create('/a', 'x')).then(() => null)`,
+  )
+  const cost = async (request: string, count: number): Promise<string | undefined> => {
+    const rounds: number[] = []
+    for (let round = 0; round < 4; round++) {
+      const before = cpuTime(pid)
+      await tab.run(`(async () => { for (let n = 0; n < ${count}; n++) await keeper.${request} })()`)
+      // The first round only warms up.
+      if (round > 0) rounds.push((cpuTime(pid) - before) / count)
+    }
+    return rounds.sort((a, b) => a - b)[1]?.toFixed(2)
+  }
+  return `a read takes ${await cost("getData('/a')", 2000)} ms of CPU time, a write ${await cost("setData('/a', 'y')", 200)} ms`
+}
+
+/** With WebKit's user agent, Chromium runs the code for WebKit, which shows what that would cost. */
+const chromium =
+  (...args: readonly string[]) =>
+  async (userDataDir: string): Promise<Browser> => {
+    const { executablePath, env } = await findChromium()
+    const browser = await launch({
+      executablePath,
+      env: { ...process.env, ...env },
+      args: [...chromiumArgs(), ...args],
+      userDataDir,
+    })
+    return Object.assign(browser, { version: [browser.version, ...args].join(' ') })
+  }
+
+if (reloads > 0) await trial(launchWebKit, reloadUnderLoad)
+if (values.aborts) await trial(launchWebKit, abortEach)
+if (values.cost)
+  for (const start of [launchWebKit, chromium(), chromium('--user-agent=AppleWebKit/605')])
+    await trial(start, measureCost)
+await site.close()
+console.log(`${counts.passed} passed, ${counts.failed} failed`)
+process.exit(counts.failed > 0 ? 1 : 0)
