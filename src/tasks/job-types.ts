@@ -39,6 +39,13 @@ export interface MapOptions<Shared = unknown>
    * @defaultValue no limit; an iterator that is 100,000 inputs ahead causes a warning
    */
   readonly readAhead?: number
+  /**
+   * Holds a screen wake lock until the job has ended or `signal` aborts, because workers may need
+   * this page's files until then. Otherwise it behaves like {@link WorkerOptions.keepAwake}.
+   *
+   * @defaultValue false
+   */
+  readonly keepAwake?: boolean
   /** Stops reading inputs. `job.added` then rejects with `Aborted`, and the job is incomplete. */
   readonly signal?: AbortSignal
 }

@@ -12,6 +12,8 @@ export type PageState = 'visible' | 'hidden' | 'frozen'
 export interface PageLifecycle {
   readonly state: PageState
   onChange(listener: () => void, options: { readonly signal: AbortSignal }): void
+  /** Holds a screen wake lock until `work` has settled, if the browser allows it. */
+  keepAwake?(work: Promise<unknown>): void
 }
 
 /** The environment that a queue needs from the page or Node process in which it runs. */

@@ -155,7 +155,7 @@ export class RunEndedError extends Error {
  * - `LeaseLost`: the worker no longer has the task, possibly because this run has completed it.
  * - `Cancelled`: the task was cancelled, or has ended in another way.
  * - `Timeout`: the attempt exceeded the task's `timeout`, and has failed.
- * - `Closing`: the worker returns the task to the queue, because it is closing, or because its page
- *   is hidden or frozen.
+ * - `Closing`: the worker returns the task to the queue, because it is closing, its storage
+ *   restarts, or its page is hidden or frozen.
  */
 export type RunEnd = 'LeaseLost' | 'Cancelled' | 'Timeout' | 'Closing'

@@ -100,6 +100,7 @@ const WORKER: WrongNames<WorkerOptions> = {
   slots: 'concurrency parallel',
   labels: 'tags requires',
   whenHidden: 'hidden onHidden',
+  keepAwake: 'wakeLock noSleep',
   speculative: 'speculate speculation backups hedge',
   renewAfter: 'maxTasks maxTasksPerChild recycle',
   loadTimeout: 'startTimeout timeout',
@@ -560,9 +561,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
 
   /** Registers a worker for the executor's handlers, and tracks it until it ends. */
   async #offer(executor: Executor, options: WorkerOptions): Promise<TaskWorker> {
-    const { slots = 1, speculative = false, whenHidden = 'keep' } = options
+    const { slots = 1, speculative = false, whenHidden = 'keep', keepAwake = false } = options
     const sharesCores = slots === 'cores'
     if (typeof slots === 'string' && !sharesCores) throw refuse('slots', "must be a number or 'cores'")
+    if (typeof keepAwake !== 'boolean') throw refuse('keepAwake', 'must be true or false')
     if (typeof speculative !== 'boolean') throw refuse('speculative', 'must be true or false')
     const record = {
       slots: sharesCores ? machineCores() : checkInteger('slots', slots ?? 1, 1, SLOTS_MAX),
@@ -580,6 +582,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       sharesCores,
       valueLimit: this.#valueLimit,
       whenHidden,
+      keepAwake,
     })
     const worker = await openedUnlessAborted(opening, options.signal)
     this.#workers.add(worker)

@@ -26,10 +26,7 @@ export function watchVisibility(tell: (hidden: boolean) => void, signal: AbortSi
  * `hidden` or `visible`. The result also has `watchLeaving`, which detects that the user is
  * navigating away.
  */
-export function pageLifecycle(): PageLifecycle & {
-  readonly watchLeaving: typeof watchLeaving
-  readonly keepAwake: typeof keepAwake
-} {
+export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof watchLeaving } {
   let frozen = false
   const changes = new EventTarget()
   const become = (state: boolean) => () => {

@@ -19,6 +19,8 @@ export interface GuestRunnerParts {
   readonly device?: string | undefined
   /** Calls `act` in a later task of the event loop. */
   readonly nextTurn: (act: () => void) => void
+  /** Is given each run, up to the moment when its answer has been sent. */
+  readonly keepAwake?: ((work: Promise<unknown>) => void) | undefined
   /** Called when the member has accepted this guest. */
   readonly welcomed: () => void
   /** Called after a run with the number of results sent, or with the error message if it failed. */
@@ -182,7 +184,9 @@ export class GuestRunner {
       if (this.#running.size >= this.#slots) return
       this.#waiting.delete(tag)
       this.#running.set(tag, run)
-      void this.#answer(run).then(() => {
+      const answered = this.#answer(run)
+      this.#parts.keepAwake?.(answered.then(() => this.#channel.sent))
+      void answered.then(() => {
         this.#running.delete(tag)
         // The run may have cached its job again after the member had dropped it.
         if (!this.#shared.has(run.order.job?.key)) this.#forget(run.order.job?.key)

@@ -62,6 +62,9 @@ export async function addJob<Out>(queue: QueueParts, name: string, plan: NewJob)
   // The application need not await `added`.
   added.catch(swallow())
   registerAdding(context, { queue: paths.name, id, inputs: plan.inputs, ended: written.catch(swallow()) })
+  const untilEnded = (): Promise<void> =>
+    new JobTracker(context, paths, key).follow(signal ?? new AbortController().signal)
+  if (plan.keepAwake) context.page?.keepAwake?.(added.then(untilEnded).catch(swallow()))
   return new StoredJob(context, paths, key, name, { written, added })
 }
 

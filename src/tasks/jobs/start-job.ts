@@ -23,6 +23,7 @@ const MAP: WrongNames<MapOptions> = {
   keepFor: 'keep ttl',
   batches: 'batch batchSize chunksize',
   readAhead: 'highWaterMark prefetch buffersize backpressure',
+  keepAwake: 'wakeLock noSleep',
   priority: 'prio',
   retry: 'retries attempts',
   maxCrashes: 'maxStalledCount',
@@ -50,12 +51,15 @@ export async function startJob<Out>(
   const { signal } = plan
   if (signal?.aborted) throw abortError(signal)
   const { addJob } = await unlessAborted(extrasOf(parts.context).jobs(), signal)
-  return addJob(parts, name, plan)
+  const adding = addJob<Out>(parts, name, plan)
+  if (plan.keepAwake) parts.context.page?.keepAwake?.(adding)
+  return adding
 }
 
 export interface NewJob extends JobPlan {
   readonly head: TaskRecord
   readonly shared: OutgoingValue
+  readonly keepAwake: boolean
 }
 
 /** Checks the arguments, and copies what the caller may change afterwards. */
@@ -65,6 +69,7 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
     keepFor = 7 * DAY,
     batches = true,
     readAhead,
+    keepAwake = false,
     priority,
     retry,
     maxCrashes,
@@ -75,6 +80,7 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
   const isIterable =
     typeof inputs === 'object' && inputs !== null && (Symbol.iterator in inputs || Symbol.asyncIterator in inputs)
   if (!isIterable) throw refuse('inputs', 'must be a list, or another iterable or async iterable')
+  if (typeof keepAwake !== 'boolean') throw refuse('keepAwake', 'must be true or false')
   if (typeof batches !== 'boolean') throw refuse('batches', 'must be true or false')
   if (readAhead !== undefined && readAhead !== Number.POSITIVE_INFINITY)
     checkInteger('readAhead', readAhead, 1, Number.MAX_SAFE_INTEGER)
@@ -100,5 +106,5 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
     { ...newRecord(name, NO_VALUE, series, { waitForCopy }), retention },
     { name, total: null, hasDigests: true },
   )
-  return { id, inputs: new JobInputs(id, inputs), single, head, shared, batches, readAhead, signal }
+  return { id, inputs: new JobInputs(id, inputs), single, head, shared, batches, readAhead, keepAwake, signal }
 }

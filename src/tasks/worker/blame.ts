@@ -8,6 +8,7 @@ import type { Value } from '../values/value.ts'
 import type { Executor } from './executor.ts'
 import type { Offer } from './offer.ts'
 import type { RunTimer } from './run-timer.ts'
+import type { StorageLoss } from './storage-loss.ts'
 import { GivenBackError, GuestLostError, unfitOf } from './unfit-error.ts'
 import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
 
@@ -16,6 +17,7 @@ export interface BlamePlan {
   readonly wid: string
   readonly executor: Executor
   readonly offer: Offer
+  readonly storage: StorageLoss
   /**
    * Resolves when the current `offer`, the capacity that the worker advertises, has been written to
    * the worker's znode.
@@ -49,6 +51,9 @@ export class Blame {
   /** Gives the task back if the worker is at fault, and fails the attempt otherwise. */
   async outcomeOf(error: unknown, input: Value, isBatch = false): Promise<Outcome> {
     const { offer, isOffered, wid } = this.#plan
+    // If this page's Blobs have died, the check ends the run, which then ignores this outcome.
+    const checking = this.#plan.storage.check()
+    if (checking !== null) await checking
     if (isInstance(error, GuestLostError)) return this.failure(error, isBatch)
     const unfit = unfitOf(error, input)
     if (unfit === null && !isInstance(error, GivenBackError)) {

@@ -79,7 +79,8 @@ export class JobCache {
     return job.shared
   }
 
-  close(): void {
+  /** Forgets all jobs, so that later runs read their values again. */
+  clear(): void {
     this.#stopTimer()
     for (const job of this.#jobs.values()) this.#forget(job)
   }

@@ -6,7 +6,7 @@ const MESSAGES: Readonly<Record<RunEnd, string>> = {
   LeaseLost: 'this run has lost its lease',
   Cancelled: 'the task was cancelled or has ended otherwise',
   Timeout: 'the attempt took longer than its timeout',
-  Closing: 'the worker closes, or its page is hidden or frozen; the task is given back',
+  Closing: 'the worker closes, its storage restarts, or its page is hidden or frozen; the task is given back',
 }
 
 export const runEnded = (code: RunEnd, message: string = MESSAGES[code]): RunEndedError =>

@@ -50,10 +50,12 @@ interface LeavingPage {
 type WhenHidden = 'keep' | 'pause' | 'return'
 
 /** The worker's handlers and settings, which stay the same across sessions. */
-export interface WorkerPlan extends Pick<RunPlan, 'executor' | 'schemas' | 'valueLimit' | 'jobs' | 'offer'> {
+export interface WorkerPlan
+  extends Pick<RunPlan, 'executor' | 'schemas' | 'valueLimit' | 'jobs' | 'offer' | 'storage'> {
   /** True if the worker's slots are a share of the machine's cores. */
   readonly sharesCores: boolean
   readonly whenHidden: WhenHidden
+  readonly keepAwake: boolean
 }
 
 /**
@@ -164,6 +166,7 @@ export class SessionWorker implements AsyncDisposable {
     const worker = new SessionWorker(context, paths, wid, offered, plan)
     worker.#meter.wrote(lag)
     worker.#stop.signal.addEventListener('abort', stop)
+    plan.storage.onLoss(() => worker.#endRuns(), worker.#stop.signal)
     void worker.#followMailbox(notices)
     await worker.#compareWithMailbox()
     const { signal } = worker.#stop
@@ -222,6 +225,10 @@ export class SessionWorker implements AsyncDisposable {
   #giveBackAll(): void {
     this.#givesBack = true
     this.#runPlan.commits.flush()
+    this.#endRuns()
+  }
+
+  #endRuns(): void {
     for (const { run } of this.#runs.values()) run.end('Closing')
   }
 
@@ -404,6 +411,7 @@ export class SessionWorker implements AsyncDisposable {
       },
     )
     this.#runs.set(path, { run, finished })
+    if (this.#plan.keepAwake) this.#context.page?.keepAwake?.(finished)
   }
 }
 

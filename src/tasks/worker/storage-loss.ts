@@ -18,17 +18,22 @@ const isReadable = (blob: Blob): Promise<boolean> => blob.text().then((text) => 
  * its tasks and reads them again.
  */
 export class StorageLoss {
-  readonly #listeners = new Set<() => void>()
+  readonly #files: RestartingFiles | undefined
+  readonly #forget: () => void
+  #endRuns = (): void => undefined
   /** A Blob that is older than those of all current runs, and dies with them. */
   #canary = newCanary()
 
-  constructor(files: RestartingFiles | undefined, signal: AbortSignal) {
-    files?.onRestart?.(() => this.#report(newCanary()), signal)
+  /** `forget` drops the worker's cached values. */
+  constructor(files: RestartingFiles | undefined, forget: () => void) {
+    this.#files = files
+    this.#forget = forget
   }
 
-  onLoss(listener: () => void, signal: AbortSignal): void {
-    this.#listeners.add(listener)
-    signal.addEventListener('abort', () => this.#listeners.delete(listener))
+  /** Watches for restarts during one session. A loss between two sessions is found by `check`. */
+  onLoss(endRuns: () => void, session: AbortSignal): void {
+    this.#endRuns = endRuns
+    this.#files?.onRestart?.(() => this.#report(newCanary()), session)
   }
 
   /**
@@ -48,6 +53,7 @@ export class StorageLoss {
 
   #report(canary: Blob | null): void {
     this.#canary = canary
-    for (const listener of this.#listeners) listener()
+    this.#endRuns()
+    this.#forget()
   }
 }

@@ -20,6 +20,7 @@ import type { WorkerRecord } from '../records/worker-record.ts'
 import { JobCache } from './job-cache.ts'
 import { Offer } from './offer.ts'
 import { closeTimeout, SessionWorker, type WorkerPlan } from './session-worker.ts'
+import { StorageLoss } from './storage-loss.ts'
 
 /** Options of {@link TaskWorker.close}. */
 export interface CloseOptions {
@@ -90,19 +91,20 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     context: QueueContext,
     paths: QueuePaths,
     record: WorkerRecord,
-    plan: Omit<WorkerPlan, 'offer' | 'jobs'>,
+    plan: Omit<WorkerPlan, 'offer' | 'jobs' | 'storage'>,
   ): Promise<TaskWorker> {
     // A worker with `slots: 'cores'` shares the machine's cores with other workers. It starts with
     // one slot, until it learns its share.
     const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.executor)
     const jobs = new JobCache(context, paths, plan.executor)
+    const storage = new StorageLoss(context.files, () => jobs.clear())
     const open = (session: QueueContext): Promise<SessionWorker> =>
-      SessionWorker.open(session, paths, record, { ...plan, offer, jobs })
+      SessionWorker.open(session, paths, record, { ...plan, offer, jobs, storage })
     const session = pinSession(context)
     const worker = new TaskWorker(context, session, await open(session), offer, open)
     const close = (): void => {
       offer.close()
-      jobs.close()
+      jobs.clear()
       plan.executor.close()
     }
     worker.ended.then(close, close)
