@@ -1,7 +1,9 @@
 // Validation of the arguments of public calls, and their conversion to the form used in requests.
 // The parameter `argument` is always the name that the error message shows.
+
 import { isBytes, utf8 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
+import { parseIceServers } from '../base/ice-servers.ts'
 import { LIMITS } from '../base/limits.ts'
 import { PERMISSIONS } from '../jute/opcodes.ts'
 import type { AclRecord } from '../jute/records.ts'
@@ -123,11 +125,9 @@ export function checkAmount(value: unknown, argument: string, min = 0, max: numb
   )
 }
 
-/** Checks the STUN and TURN servers that pages and gateways accept. */
-export function checkIceServerList(servers: unknown): void {
-  const isServer = (one: { readonly urls?: unknown } | null): boolean =>
-    [one?.urls].flat().every((url) => typeof url === 'string')
-  if (typeof servers === 'function' || (Array.isArray(servers) && servers.every(isServer))) return
+/** Checks the option `iceServers`. An unusable URL is no error: it is left out, with a notice. */
+export function checkIceOption(servers: unknown): void {
+  if (typeof servers === 'function' || (typeof servers === 'object' && !parseIceServers(servers).isMalformed)) return
   throw refuse('iceServers', 'must be an array of { urls }, or a function that returns one')
 }
 

@@ -2,7 +2,7 @@ import { equalBytes, utf8 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import { routeOf } from '../member/signaling-setup.ts'
 import { type Authorization, acceptedTokens, decideAccess, routeIn } from '../server/access.ts'
-import { callIce, type IceResult, isLoopback, NO_ICE } from '../server/ice.ts'
+import { callIce, type IceResult, isLoopback, NO_ICE, warnOfExposedTurn } from '../server/ice.ts'
 import { CLOSE, UNAUTHORIZED, WRONG_ORIGIN } from '../server/line.ts'
 import { RatesByAddress } from '../server/rate-limit.ts'
 import { Refusals } from '../server/refusals.ts'
@@ -118,6 +118,11 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
       const access = await decideAccess(() => authorize(request, route, env), route, failed)
       if (access === null) return dismiss(request, 401, UNAUTHORIZED)
       const servers = ice && (await callIce(() => ice(request, route, env), refusals))
+      warnOfExposedTurn(
+        [...(settings.ice ?? []), ...(servers ?? [])],
+        { ...settings, authorize: options.authorize },
+        warnOnce,
+      )
       const attachment = encodeURIComponent(JSON.stringify({ address, access, ice: servers } satisfies Attachment))
       const passed = { upgrade: 'websocket', [ATTACHMENT_HEADER]: attachment, ...(origin !== null && { origin }) }
       return callObject(env, route, { headers: passed })

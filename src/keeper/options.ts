@@ -3,7 +3,7 @@
 // two methods of Keeper are at the end.
 import type { EnsembleId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
-import { checkIceServerList, refuse } from '../client/arguments.ts'
+import { checkIceOption, refuse } from '../client/arguments.ts'
 import { checkOptions, type WrongNames, warn, warnOfLookalike } from '../client/known-options.ts'
 import { BroadcastChannelSignaling } from '../signaling/broadcast-channel.ts'
 import type { Signaling } from '../signaling/signaling.ts'
@@ -138,7 +138,7 @@ function checkConnecting({ signaling, secret, iceServers, iceTransportPolicy }: 
     throw refuse('secret', 'must be a password, or 16 to 64 bytes')
   if (signaling !== undefined && secret === undefined && !(signaling instanceof BroadcastChannelSignaling))
     throw refuse('secret', 'is needed with signaling (null: every page that reaches the signaling may be a member)')
-  if (iceServers !== undefined) checkIceServerList(iceServers)
+  if (iceServers !== undefined) checkIceOption(iceServers)
   if (iceTransportPolicy !== undefined && iceTransportPolicy !== 'all' && iceTransportPolicy !== 'relay')
     throw refuse('iceTransportPolicy', "must be 'all' or 'relay'")
 }
@@ -147,6 +147,10 @@ export const isSignaling = (given: unknown): given is Signaling =>
   (['join', 'send', 'leave'] as const).every(
     (name) => typeof (given as Partial<Signaling> | null)?.[name] === 'function',
   )
+
+/** True if the option `signaling` names signaling servers. */
+export const usesServers = ({ signaling }: { readonly signaling?: KeeperOpenOptions['signaling'] }): boolean =>
+  signaling !== undefined && !isSignaling(signaling)
 
 /** True if the option `signaling` can reach pages in other browsers. */
 export const mayHaveMembersElsewhere = ({ signaling }: Pick<KeeperOpenOptions, 'signaling'>): boolean =>

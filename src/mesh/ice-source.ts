@@ -1,8 +1,11 @@
 import { ElapsedTime } from '../base/elapsed-time.ts'
+import { needsCredentials, parseIceServers } from '../base/ice-servers.ts'
+import { withoutRepeats } from '../base/without-repeats.ts'
 
 /**
  * The STUN and TURN servers for WebRTC connections: a list, or a function that returns one.
- * The function may also return `{ iceServers }`, as the APIs of TURN providers do.
+ * The function may also return the parsed response of a TURN provider's API, such as
+ * `{ iceServers }`. A URL that WebRTC would refuse is left out, with the notice `LinkFailed`.
  *
  * Use a function for credentials that expire. Its result is cached for a minute. If it throws,
  * returns no array, or takes longer than 5 seconds, the previous result is used, or no servers if
@@ -31,6 +34,7 @@ const ANSWER_WITHIN = 5000
 export class IceSource {
   readonly #servers: IceServers
   readonly #failed: (why: string) => void
+  readonly #leftOut: (message: string) => void
   /** This clock includes the time that the machine sleeps, because credentials expire then too. */
   readonly #elapsed = new ElapsedTime({ now: () => performance.now(), wall: () => Date.now() })
   #latest: readonly RTCIceServer[] = []
@@ -44,6 +48,8 @@ export class IceSource {
   constructor(servers: IceServers, failed: (why: string) => void) {
     this.#servers = servers
     this.#failed = failed
+    this.#leftOut = withoutRepeats(failed)
+    if (typeof servers !== 'function') this.#take(servers)
   }
 
   /**
@@ -51,7 +57,7 @@ export class IceSource {
    * on failure it resolves with the previous result, or with no servers if there was none.
    */
   servers(): readonly RTCIceServer[] | Promise<readonly RTCIceServer[]> {
-    if (typeof this.#servers !== 'function') return this.#servers
+    if (typeof this.#servers !== 'function') return this.#latest
     if (this.#elapsed.now() < this.#askAgainAt) return this.#asking ?? this.#latest
     this.#askAgainAt = this.#elapsed.now() + FRESH_MS
     const asking = this.#latestAfter(this.#ask(this.#servers)).finally(() => {
@@ -75,12 +81,23 @@ export class IceSource {
     return this.#latest
   }
 
+  #take(given: unknown): void {
+    const { servers, unusable, isMalformed } = parseIceServers(given)
+    if (servers.length === 0 && (isMalformed || typeof given === 'string'))
+      throw new TypeError('iceServers gave no array')
+    if (isMalformed) this.#leftOut('An entry of iceServers is left out, because it has no `urls`.')
+    for (const url of unusable)
+      this.#leftOut(
+        `${JSON.stringify(url)} in iceServers is left out: write stun:HOST:PORT or turn:HOST:PORT?transport=tcp.`,
+      )
+    for (const { urls } of servers.filter(needsCredentials))
+      this.#leftOut(`"${urls}" in iceServers is left out: it needs a username and a credential.`)
+    this.#latest = servers.filter((one) => !needsCredentials(one))
+  }
+
   async #ask(ask: Exclude<IceServers, readonly RTCIceServer[]>): Promise<void> {
     try {
-      const result: unknown = await ask()
-      const servers = (result as { readonly iceServers?: unknown } | null)?.iceServers ?? result
-      if (!Array.isArray(servers)) throw new TypeError('iceServers gave no array')
-      this.#latest = servers
+      this.#take(await ask())
     } catch (error) {
       this.#askAgainAt = this.#elapsed.now() + RETRY_MS
       this.#failed(`The function iceServers failed: ${String(error)}`)

@@ -1,5 +1,6 @@
 import { RELEASE } from '../base/build.ts'
 import { KeeperError } from '../base/errors.ts'
+import { variableIn } from '../server/settings/sources.ts'
 import { addressFrom, interrupted, needed, parse, positive, refuse } from './arguments.ts'
 import { Gateway, type GatewayOptions } from './gateway/gateway.ts'
 import { formatAddress, parseAddress, parseAddresses } from './net/address.ts'
@@ -129,10 +130,10 @@ function memberOf(given: EnsembleArguments): Pick<GatewayOptions, 'ensemble'> {
 
 /** Returns the ensemble's secret. Arguments take precedence over environment variables. */
 function secretOf(given: EnsembleArguments): string | Uint8Array {
-  const { TABKEEPER_SECRET, TABKEEPER_SECRET_BYTES } = process.env
+  const variable = (name: string): string | undefined => variableIn(process.env, name)?.toString()
   const isGiven = given.secret !== undefined || given['secret-bytes'] !== undefined
-  const secret = isGiven ? given.secret : TABKEEPER_SECRET
-  const bytes = isGiven ? given['secret-bytes'] : TABKEEPER_SECRET_BYTES
+  const secret = isGiven ? given.secret : variable('TABKEEPER_SECRET')
+  const bytes = isGiven ? given['secret-bytes'] : variable('TABKEEPER_SECRET_BYTES')
   if (bytes === undefined || bytes === '') return needed(secret, '--secret')
   if (secret !== undefined && secret !== '') throw refuse('--secret-bytes', 'does not go with a password')
   if (!/^[A-Za-z0-9+/_-]+={0,2}$/.test(bytes)) throw refuse('--secret-bytes', 'must be base64')

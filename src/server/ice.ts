@@ -1,9 +1,11 @@
 // The STUN and TURN servers that a signaling server announces to its pages.
+
 import { utf8 } from '../base/bytes.ts'
+import { needsCredentials, parseIceServers } from '../base/ice-servers.ts'
 import { RatesByAddress } from './rate-limit.ts'
 import type { Refusals } from './refusals.ts'
 import { readList } from './settings/readers.ts'
-import { type Given, refuseSetting } from './settings/sources.ts'
+import { type Given, refuseSetting, unquoted, type Warn } from './settings/sources.ts'
 import { within } from './within.ts'
 
 /** A STUN or TURN server, like WebRTC's `RTCIceServer`. */
@@ -18,7 +20,7 @@ export interface IceServer {
 
 /**
  * What a function in the option `ice` returns: a list of URLs or servers, or an object that has
- * them in `iceServers`, as the APIs of TURN providers return it.
+ * them in `iceServers`. The parsed responses of TURN providers' APIs work as they are.
  */
 export type IceResult =
   | readonly (string | IceServer)[]
@@ -48,28 +50,43 @@ export const NO_ICE =
 
 export const isLoopback = (host: string): boolean => /^(localhost|127\.[\d.]+|\[?::1\]?)$/i.test(host)
 
-const ICE_URL =
-  /^(stuns?|turns?):(?:\/\/)?(?:([^:]+):(.+)@)?((?:[\w.-]+|\[[\da-f:.]+\])(?::(\d+))?)\/?(\?transport=(?:udp|tcp))?$/i
+const EXPECTED = 'must be URLs such as stun:stun.example.org:3478 or turn:turn.example.org'
 
-/** Reads a list of URLs and servers. The result has one server for each URL. */
-export function readIceServers(given: Given): readonly IceServer[] {
-  return readList(given).flatMap((entry) => {
-    const server = (typeof entry === 'string' ? { urls: entry } : (entry ?? {})) as IceServer
-    return [server.urls].flat().map((url) => {
-      const [, scheme, username = server.username, credential = server.credential, address, port = 1, query = ''] =
-        ICE_URL.exec(String(url).trim()) ?? []
-      if (scheme === undefined || Number(port) < 1 || Number(port) > 65_535)
-        throw refuseSetting(given, 'must be URLs such as stun:stun.example.org:3478 or turn:turn.example.org')
-      // Browsers refuse a STUN URL with a query.
-      if (/^stun/i.test(scheme)) return { urls: [`${scheme}:${address}`.toLowerCase()] }
-      const urls = [`${scheme}:${address}${query}`.toLowerCase()]
-      return username && credential ? { urls, username: String(username), credential: String(credential) } : { urls }
-    })
-  })
+/** Reads the setting `ice`: a list of URLs and servers, or a provider's response, also as JSON. */
+export function readIceSetting(given: Given): readonly IceServer[] {
+  const isResponse = typeof given.value === 'object' && !Array.isArray(given.value)
+  const value = isResponse ? given.value : (jsonIn(given) ?? readList(given))
+  const { servers, unusable, isMalformed } = parseIceServers(value)
+  if (isMalformed || unusable.length > 0) throw refuseSetting(given, EXPECTED)
+  return servers
 }
 
-export const needsCredentials = ({ urls, credential }: IceServer): boolean =>
-  credential === undefined && String(urls).startsWith('turn')
+/** Returns the values of a setting whose texts are all JSON with objects, and otherwise null. */
+function jsonIn({ value }: Given): unknown[] | null {
+  try {
+    return String(value).includes('{') ? [value].flat().map((text) => JSON.parse(unquoted(text as string))) : null
+  } catch {
+    return null
+  }
+}
+
+/** The settings that decide who gets TURN credentials. */
+export interface TurnAccess {
+  readonly token?: string
+  readonly authorize?: unknown
+  readonly turnPublic?: boolean
+}
+
+/** True if every visitor is admitted, and the operator has not accepted that for TURN. */
+export const isTurnExposed = ({ token = '', authorize, turnPublic }: TurnAccess): boolean =>
+  unquoted(token) === '' && authorize === undefined && !turnPublic
+
+export function warnOfExposedTurn(servers: readonly IceServer[], access: TurnAccess, warn: Warn): void {
+  if (isTurnExposed(access) && servers.some(({ credential }) => credential !== undefined))
+    warn(
+      'Every visitor gets the TURN credentials in ice (--ice, TABKEEPER_ICE), and can use them at your expense. Set a token or authorize, or accept that with turnPublic (--turn-public, TABKEEPER_TURN_PUBLIC).',
+    )
+}
 
 /** Calls the application's function. If it fails, this reports that, and resolves with null. */
 export async function callIce(
@@ -77,9 +94,14 @@ export async function callIce(
   refusals: Refusals,
 ): Promise<readonly IceServer[] | null> {
   try {
-    const result = await within(FUNCTION_WITHIN, ice())
-    const value = result && 'iceServers' in result ? [result.iceServers].flat() : result
-    return readIceServers({ name: 'its result', value, isText: false })
+    const { servers, unusable, isMalformed } = parseIceServers(await within(FUNCTION_WITHIN, ice()))
+    if (!isMalformed && unusable.length === 0) return servers
+    if (servers.length === 0) throw refuseSetting({ name: 'its result' }, EXPECTED)
+    refusals.note(
+      'iceFailed',
+      `Pages do not get ${unusable.join(', ') || 'an entry'} from the function ice, whose entries ${EXPECTED}.`,
+    )
+    return servers
   } catch (error) {
     refusals.note('iceFailed', `The function ice has failed, so a page got no servers from it: ${String(error)}`)
     return null

@@ -1,3 +1,5 @@
+import { needsCredentials, type ParsedIceServer, parseIceServers } from '../base/ice-servers.ts'
+
 type Message = { readonly [field: string]: unknown }
 type After = (ms: number, then: () => void) => () => void
 
@@ -8,23 +10,15 @@ const ANSWER_WITHIN = 2500
 const REFRESH_MIN = 1000
 const REFRESH_MAX = 86_400_000
 
-/** Browsers refuse a whole configuration for one malformed address, or for more than 32. */
-const ADDRESS = /^(stun|turn)s?:(?:[\w.-]+|\[[\da-f:.]+\])(?::(\d+))?(\?transport=(?:udp|tcp))?$/i
+/** Browsers refuse a whole configuration for more than 32 addresses. */
 export const ADDRESSES_MAX = 16
-
-/** A STUN or TURN server with one address. */
-export interface IceServer {
-  readonly urls: string
-  readonly username?: string
-  readonly credential?: string
-}
 
 /**
  * The STUN and TURN servers that one signaling server announces. They are requested on each
  * connection and before their credentials expire, and are kept while there is no connection.
  */
 export class AnnouncedIce {
-  servers: readonly IceServer[] = []
+  servers: readonly ParsedIceServer[] = []
   /** Resolves when the current connection's answer has arrived, or is overdue. Otherwise null. */
   pending: Promise<void> | null = null
   readonly #host: string
@@ -52,7 +46,8 @@ export class AnnouncedIce {
   answered({ iceServers, stunPort, refreshAfter, partial }: Message): void {
     // The signaling server does not know its own public name, so it announces only its STUN port.
     const own = typeof stunPort === 'number' ? [{ urls: `stun:${this.#host}:${stunPort}` }] : []
-    if (partial !== true || this.servers.length === 0) this.servers = [own, iceServers].flat().flatMap(validServers)
+    if (partial !== true || this.servers.length === 0)
+      this.servers = parseIceServers([own, iceServers]).servers.filter((one) => !needsCredentials(one))
     this.stop()
     if (typeof refreshAfter !== 'number') return
     this.#stopTimer = this.#after(Math.min(REFRESH_MAX, Math.max(REFRESH_MIN, refreshAfter)), this.#ask)
@@ -65,17 +60,3 @@ export class AnnouncedIce {
     this.pending = null
   }
 }
-
-/** Returns a server for each valid address of an untrusted entry. */
-function validServers(entry: unknown): IceServer[] {
-  const { urls: all, username, credential } = (entry ?? {}) as Message
-  return [all].flat().flatMap((urls) => {
-    if (typeof urls !== 'string') return []
-    const [, kind, port = '1', transport] = ADDRESS.exec(urls) ?? []
-    if (Number(port) < 1 || Number(port) > 65_535) return []
-    if (kind === 'stun' && transport === undefined) return [{ urls }]
-    return kind === 'turn' && isFilled(username) && isFilled(credential) ? [{ urls, username, credential }] : []
-  })
-}
-
-const isFilled = (value: unknown): value is string => typeof value === 'string' && value !== ''

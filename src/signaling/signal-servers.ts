@@ -1,6 +1,7 @@
+import type { ParsedIceServer } from '../base/ice-servers.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import type { RetireOutcome } from '../base/server-log-protocol.ts'
-import { ADDRESSES_MAX, type IceServer } from './announced-ice.ts'
+import { ADDRESSES_MAX } from './announced-ice.ts'
 import { parseEnvelope } from './parse-signal.ts'
 import { type ConnectionParts, refusalOf, ServerConnection, type ServerSocket } from './server-connection.ts'
 import type { Envelope } from './signal.ts'
@@ -163,8 +164,8 @@ export class SignalServers {
    * Returns the STUN and TURN servers that the signaling servers announce, or a promise while none
    * is known and an answer is on its way. The promise never rejects.
    */
-  iceServers(): readonly IceServer[] | Promise<readonly IceServer[]> {
-    const known = (): IceServer[] => this.#connections.flatMap(({ ice }) => ice.servers).slice(0, ADDRESSES_MAX)
+  iceServers(): readonly ParsedIceServer[] | Promise<readonly ParsedIceServer[]> {
+    const known = (): ParsedIceServer[] => this.#connections.flatMap(({ ice }) => ice.servers).slice(0, ADDRESSES_MAX)
     const pending = this.#connections.flatMap(({ ice }) => ice.pending ?? [])
     return pending.length === 0 || known().length > 0 ? known() : Promise.all(pending).then(known)
   }

@@ -4,7 +4,7 @@ import { loadChunk } from '../load-chunk.ts'
 
 /**
  * Loads the code for ensembles that have a secret or may have members in other browsers, and for
- * the option `iceServers` as a function.
+ * the option `iceServers`.
  */
 export const networkChunk = (): Promise<typeof import('./network-chunk.ts')> =>
   loadChunk('signaling', import('./network-chunk.ts'))

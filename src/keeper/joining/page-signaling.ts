@@ -104,6 +104,6 @@ async function iceServersOf(
   servers: SignalingSetup['servers'],
   failed: (message: string) => void,
 ): Promise<MeshOptions['iceServers']> {
-  if (servers === null && typeof iceServers !== 'function') return () => iceServers ?? []
+  if (servers === null && iceServers === undefined) return () => []
   return (await networkChunk()).chooseIceServers(iceServers, servers, failed)
 }

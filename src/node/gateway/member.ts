@@ -2,9 +2,10 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
+import { parseIceServers } from '../../base/ice-servers.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
-import { checkIceServerList, checkObject, refuse } from '../../client/arguments.ts'
+import { checkIceOption, checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { findOrCreate } from '../../member/find-ensemble.ts'
 import { InProcessMember, type InProcessMemberOptions } from '../../member/in-process-member.ts'
@@ -67,7 +68,7 @@ function check(options: EnsembleOptions): void {
     throw refuse('signal', 'must be a list of ws: or wss: addresses')
   if (create !== 'always' && create !== 'never') throw refuse('create', 'must be always or never')
   if (![1, 3, 5].includes(voters)) throw refuse('voters', 'must be 1, 3 or 5')
-  checkIceServerList(iceServers)
+  checkIceOption(iceServers)
 }
 
 const isSocketAddress = (url: unknown): boolean =>
@@ -94,11 +95,13 @@ export class GatewayMember {
     check(options)
     const { name, secret, signal, iceServers = [] } = options
     const webRtc = await loadWebRtc(notice)
-    if (webRtc === null && (typeof iceServers === 'function' || iceServers.length > 0))
+    const { servers, unusable } = parseIceServers(iceServers)
+    const listed = [...servers, ...unusable.map((urls) => ({ urls }))]
+    if (webRtc === null && (typeof iceServers === 'function' || listed.length > 0))
       throw new KeeperError('Unsupported', `iceServers (--ice) need WebRTC: npm install ${WEBRTC}`)
     // If `iceServers` is a function, its results cannot be checked yet. A bad result makes only the
     // connection that uses it fail.
-    if (webRtc !== null && typeof iceServers !== 'function') checkIceServers(webRtc, iceServers)
+    if (webRtc !== null) checkIceServers(webRtc, listed)
     const retired = new AbortController()
     const setup = await setUpNetworkSignaling({
       name,

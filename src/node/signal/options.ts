@@ -58,7 +58,8 @@ export interface SignalOptions extends SignalLimits {
   /**
    * The UDP port at which this server answers STUN, usually 3478. Pages use it under the host name
    * of their signaling URL. A number binds all interfaces. If the port is busy, the server warns,
-   * and keeps trying.
+   * and keeps trying. If a TURN server in `ice` has the same port, it may run on this machine, so
+   * the port is left free, and pages use that server for STUN.
    *
    * @defaultValue STUN is not answered
    */
@@ -84,7 +85,8 @@ export interface SignalOptions extends SignalLimits {
    */
   readonly turnSecret?: string
   /**
-   * Allows `turnSecret` without `token` or `authorize`. Anyone can then use your TURN server.
+   * Allows `turnSecret` without `token` or `authorize`. Anyone can then use your TURN server. It
+   * also turns off the warning that other credentials in `ice` go to every visitor.
    *
    * @defaultValue false
    */

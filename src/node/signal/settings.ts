@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { GrantTerms } from '../../server/bootstrap.ts'
-import { readIceServers } from '../../server/ice.ts'
+import { readIceSetting } from '../../server/ice.ts'
 import { amountReader, COUNT, MILLISECONDS, readBoolean, readText } from '../../server/settings/readers.ts'
 import { COMMON_READERS, checkTurn, type Readers, readSettings } from '../../server/settings/settings.ts'
 import { type Given, refuseSetting, type Source, unquoted, type Warn } from '../../server/settings/sources.ts'
@@ -14,6 +14,8 @@ import type { SignalOptions } from './options.ts'
 const TIMER_MAX = 2 ** 31 - 1
 /** Matches a URL, a connection string, or a variable that was not expanded. */
 const NO_FOLDER = /\w{2}:\/\/|^postgres(ql)?:|^[^/\\]+:[^/\\].*@|(^|[\s;])(host|password|dbname) *=|^\$[{(A-Z]|^["']/i
+/** Matches a comma in a URL's host, which follows the last `@`. */
+const SEVERAL_HOSTS = /^\w+:\/\/([^?]*@)?[^@/?]*,[^@]*$/
 
 /** Reads the location of a store: a folder, or a PostgreSQL URL in a form that providers show. */
 export function readPlace(given: Given, warn: Warn): string {
@@ -21,6 +23,8 @@ export function readPlace(given: Given, warn: Warn): string {
     /^(?:jdbc:)?(postgres(?:ql)?)(?:\+\w+)?:\/\//i,
     '$1://',
   )
+  if (isPostgresUrl(place) && SEVERAL_HOSTS.test(place))
+    throw refuseSetting(given, 'names several hosts, but must name one: the primary, or a proxy that leads to it')
   const typed = given.value as string
   const isValid = isPostgresUrl(place) || (place !== '' && !NO_FOLDER.test(place))
   if (isValid && place === typed) return place
@@ -41,7 +45,7 @@ export function readPort(given: Given): number {
   return Number(text)
 }
 
-function readStun(given: Given): number | Address {
+function readStun(given: Given, warn: Warn): number | Address {
   const { name, value } = given
   if (typeof value === 'object') {
     checkAddress(value as Address, name)
@@ -49,6 +53,8 @@ function readStun(given: Given): number | Address {
   }
   if (/^stuns?:/i.test(unquoted(String(value))))
     throw refuseSetting(given, 'must be a port of this server: the URL of another one belongs in ice (--ice)')
+  if (typeof value === 'string' && unquoted(value) === '0')
+    warn(`${name} is 0, so STUN is answered at a random port. To turn it off, leave the setting out.`)
   return typeof value === 'string' && value.includes(':') ? parseAddress(unquoted(value), name) : readPort(given)
 }
 
@@ -62,7 +68,7 @@ type Settings = Omit<SignalOptions, 'authorize' | 'addressOf' | 'notice'>
 
 const READERS: Readers<Omit<Settings, 'founding'>> = {
   ...COMMON_READERS,
-  ice: (given) => (typeof given.value === 'function' ? (given.value as Settings['ice']) : readIceServers(given)),
+  ice: (given) => (typeof given.value === 'function' ? (given.value as Settings['ice']) : readIceSetting(given)),
   stun: readStun,
   path: readPath,
   data: readPlace,

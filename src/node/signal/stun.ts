@@ -4,6 +4,7 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { isIPv6 } from 'node:net'
+import { networkInterfaces } from 'node:os'
 import { swallow } from '../../base/debug.ts'
 import { RateLimit, RatesByAddress } from '../../server/rate-limit.ts'
 import type { Refusals } from '../../server/refusals.ts'
@@ -18,7 +19,10 @@ const XOR_MAPPED_ADDRESS = 0x0020
 /** The responses per second. They are limited because the sender of a datagram can be forged. */
 const RATE = { perAddress: 100, inAll: 10_000 } as const
 const BURST_SECONDS = 5
-/** How often a busy port is tried, in milliseconds. The previous process may still have it. */
+/**
+ * How often the addresses without a socket are tried, in milliseconds. The previous process may
+ * still have had the port, or the machine may have got another address.
+ */
 const RETRY_EVERY = 5000
 
 /** Returns the response to a datagram from this address, or null if it is no binding request. */
@@ -58,9 +62,23 @@ async function bind({ host, port }: Address): Promise<Socket> {
     return socket
   } catch (error) {
     socket.close()
-    // The machine may have no IPv6.
-    if (host === '::' && (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') return bind({ host: '0.0.0.0', port })
     throw error
+  }
+}
+
+/**
+ * Returns the addresses that a wildcard stands for. Each needs its own socket, because a response
+ * must come from the address that got the request (RFC 8489, 6.3.1.2), or routers drop it.
+ */
+function addressesOf(host: string): readonly string[] {
+  if (host !== '::' && host !== '0.0.0.0') return [host]
+  try {
+    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+    // Only link-local addresses have a scope.
+    return all.filter((one) => one.family === 'IPv4' || (host === '::' && !one.scopeid)).map(({ address }) => address)
+  } catch {
+    // A sandbox may forbid listing the interfaces.
+    return ['0.0.0.0']
   }
 }
 
@@ -68,8 +86,9 @@ export class StunResponder {
   readonly #refusals: Refusals
   readonly #byAddress = new RatesByAddress(RATE.perAddress, RATE.perAddress * BURST_SECONDS)
   readonly #inAll = new RateLimit(RATE.inAll, RATE.inAll * BURST_SECONDS, performance.now())
-  #socket: Socket | null = null
+  readonly #sockets = new Map<string, Socket>()
   #retry: NodeJS.Timeout | undefined
+  #isFailing = false
   #isClosed = false
   /** Resolves after the first attempt to bind the port, whatever its outcome. */
   readonly attempted: Promise<void>
@@ -88,36 +107,46 @@ export class StunResponder {
   close(): void {
     this.#isClosed = true
     clearTimeout(this.#retry)
-    this.#socket?.close()
-    this.#socket = null
+    for (const socket of this.#sockets.values()) socket.close()
+    this.#sockets.clear()
   }
 
   async #listen(at: Address, notice: (message: string) => void): Promise<void> {
-    try {
-      const socket = await bind(at)
-      this.#socket = socket
-      this.port = socket.address().port
-      socket.on('message', (datagram, sender) => this.#received(datagram, sender))
-      // An error concerns one datagram, and the device repeats its request.
-      socket.on('error', swallow())
-      if (this.#retry !== undefined) notice(`This process now answers STUN at UDP port ${this.port}.`)
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') this.port = at.port
-      if (this.#retry === undefined)
-        notice(
-          `This process cannot answer STUN at UDP port ${at.port}, and keeps trying (stun, --stun): ${dialFailure(error)}`,
-        )
-      this.#retry = setTimeout(() => void this.#listen(at, notice), RETRY_EVERY).unref()
-    }
-    if (this.#isClosed) this.close()
+    const errors: NodeJS.ErrnoException[] = []
+    const hosts = addressesOf(at.host)
+    for (const [host, socket] of this.#sockets) if (!hosts.includes(host) && this.#sockets.delete(host)) socket.close()
+    for (const host of hosts)
+      if (!this.#sockets.has(host))
+        await this.#serve({ host, port: this.port ?? at.port }).catch((error) => errors.push(error))
+    if (this.#isClosed) return this.close()
+    const busy = errors.find(({ code }) => code === 'EADDRINUSE')
+    if (busy !== undefined) this.port ??= at.port
+    // A single address may be unusable, as a new IPv6 address is at first.
+    const failure = this.#sockets.size === 0 ? errors[0] : busy
+    if (failure !== undefined && !this.#isFailing)
+      notice(
+        `This process cannot answer STUN at UDP port ${at.port}, and keeps trying (stun, --stun): ${dialFailure(failure)}`,
+      )
+    if (failure === undefined && this.#isFailing) notice(`This process now answers STUN at UDP port ${this.port}.`)
+    this.#isFailing = failure !== undefined
+    this.#retry = setTimeout(() => void this.#listen(at, notice), RETRY_EVERY).unref()
   }
 
-  #received(datagram: Uint8Array, { address, port }: RemoteInfo): void {
+  async #serve(at: Address): Promise<void> {
+    const socket = await bind(at)
+    this.#sockets.set(at.host, socket)
+    this.port = socket.address().port
+    socket.on('message', (datagram, sender) => this.#received(socket, datagram, sender))
+    // An error concerns one datagram, and the device repeats its request.
+    socket.on('error', swallow())
+  }
+
+  #received(socket: Socket, datagram: Uint8Array, { address, port }: RemoteInfo): void {
     const response = bindingResponse(datagram, { host: address, port })
     // `send` would throw for port 0.
     if (response === null || port === 0) return
     const now = performance.now()
-    if (this.#byAddress.take(address, now) && this.#inAll.take(1, now)) this.#socket?.send(response, port, address)
+    if (this.#byAddress.take(address, now) && this.#inAll.take(1, now)) socket.send(response, port, address)
     else this.#refusals.note('stunRate', `Too many STUN requests arrive, so some are dropped, also from ${address}.`)
   }
 }

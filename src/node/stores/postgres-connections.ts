@@ -38,6 +38,18 @@ export const DURABLE = settings(`replace(current_setting('synchronous_commit'), 
 /** Notifications must wait neither for the disk nor for a standby. */
 export const VOLATILE = settings(`'off'`)
 
+/**
+ * For libpq, `sslrootcert=system` means a full verification against the usual authorities. The
+ * driver would look for a file of that name, and uses Node's authorities if it is given none.
+ */
+export function forDriver(url: string): string {
+  const [, base, query = ''] = /^([^?]*)\?(.*)$/s.exec(url) ?? []
+  const parameters = query.split('&')
+  if (!parameters.includes('sslrootcert=system')) return url
+  const others = parameters.filter((one) => !/^(sslrootcert|sslmode)=/.test(one))
+  return `${base}?${[...others, 'sslmode=verify-full'].join('&')}`
+}
+
 export class PostgresConnections {
   readonly #driver: Driver
   readonly #config: ClientConfig
@@ -49,7 +61,7 @@ export class PostgresConnections {
   constructor(driver: Driver, url: string) {
     this.#driver = driver
     this.#config = {
-      connectionString: url,
+      connectionString: forDriver(url),
       connectionTimeoutMillis: CONNECT_WITHIN,
       keepAlive: true,
       keepAliveInitialDelayMillis: 60_000,
@@ -68,7 +80,10 @@ export class PostgresConnections {
   /** Opens a connection outside the pool. The caller ends it. */
   async connect(url = this.#config.connectionString): Promise<Client> {
     if (this.#pool.ending) throw new Error('it is closed')
-    const client = new this.#driver.Client({ ...this.#config, connectionString: url }).on('error', swallow())
+    const client = new this.#driver.Client({ ...this.#config, connectionString: url && forDriver(url) }).on(
+      'error',
+      swallow(),
+    )
     try {
       await client.connect()
       return client

@@ -71,6 +71,11 @@ export const amountReader =
     if (amount > most) throw refuseSetting(given, `must be at most ${most}`)
     if (amount === 0 && zero === 'refused') throw refuseSetting(given, 'must be above 0')
     if (amount === 0 && zero === 'warns') warn(`${name} is 0, which allows nothing. For no limit, write "unlimited".`)
+    const text = typeof value === 'string' ? unquoted(value) : ''
+    if (/^[1-9]\d{0,2}\.\d{3}(?![\de])/.test(text))
+      warn(`The dot in ${name} is read as a decimal point. Write thousands without it, as in 1000 or 1_000.`)
+    else if (units === MILLISECONDS && /^[1-9]\d{0,2}$/.test(text))
+      warn(`${name} has no unit, so it is read as ${amount} milliseconds. Write ${amount}s or ${amount}ms.`)
     return amount
   }
 

@@ -1,5 +1,6 @@
 // The one parser of settings, for the command, `attachSignal` and the Worker.
-import { type IceServer, needsCredentials, readIceServers } from '../ice.ts'
+import { needsCredentials } from '../../base/ice-servers.ts'
+import { type IceServer, isTurnExposed, readIceSetting, type TurnAccess } from '../ice.ts'
 import type { Limits } from '../limits.ts'
 import {
   amountReader,
@@ -12,7 +13,7 @@ import {
   readText,
   readToken,
 } from './readers.ts'
-import { refuseSetting, type Source, unquoted, type Warn } from './sources.ts'
+import { refuseSetting, type Source, type Warn } from './sources.ts'
 
 export type Readers<T> = { readonly [Option in keyof T]-?: Reader<T[Option]> }
 
@@ -28,7 +29,7 @@ export interface CommonSettings extends Limits {
 export const COMMON_READERS: Readers<CommonSettings> = {
   origins: readOrigins,
   token: readToken,
-  ice: readIceServers,
+  ice: readIceSetting,
   turnSecret: (given) => readText(given) || undefined,
   turnPublic: readBoolean,
   turnCredentialsPerMinute: amountReader(COUNT, 'refused'),
@@ -59,16 +60,13 @@ export function readSettings<T>(readers: Readers<T>, source: Source, warn: Warn)
   return settings
 }
 
-interface TurnSettings extends Partial<Pick<CommonSettings, 'token' | 'turnSecret' | 'turnPublic'>> {
+interface TurnSettings extends TurnAccess {
   readonly ice?: unknown
-  readonly authorize?: unknown
+  readonly turnSecret?: string
 }
 
 /** Throws BadArguments unless the settings for TURN fit together. */
-export function checkTurn(
-  { ice = [], turnSecret, turnPublic, token = '', authorize }: TurnSettings,
-  source: Source,
-): void {
+export function checkTurn({ ice = [], turnSecret, ...access }: TurnSettings, source: Source): void {
   const secret = source('turnSecret')
   const isNeeded = Array.isArray(ice) && ice.some(needsCredentials)
   if (turnSecret === undefined) {
@@ -76,7 +74,7 @@ export function checkTurn(
       throw refuseSetting(source('ice'), `needs ${secret.name} for TURN, or the form turn:USER:PASSWORD@HOST`)
   } else if (Array.isArray(ice) && !isNeeded)
     throw refuseSetting(secret, `needs a turn: URL without a password in ${source('ice').name}`)
-  else if (unquoted(token) === '' && authorize === undefined && !turnPublic)
+  else if (isTurnExposed(access))
     throw refuseSetting(
       secret,
       `would let anyone use your TURN server: set ${source('token').name} or authorize, or accept that with ${source('turnPublic').name}`,

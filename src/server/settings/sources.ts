@@ -41,9 +41,17 @@ export const fromOptions =
  */
 const NEVER_EMPTY: readonly string[] = ['token', 'origins', 'keep']
 
-/** The name of a file's first variable may begin with a byte order mark. */
+/**
+ * An environment file may leave white space around a name: a byte order mark before the first one,
+ * or in Node 20 a line break after a line of blanks.
+ */
 export const variableIn = (env: object, name: string): unknown =>
-  Reflect.get(env, name) ?? Reflect.get(env, `\ufeff${name}`) ?? undefined
+  Reflect.get(env, name) ?? Reflect.get(env, Object.keys(env).find((key) => nameIn(key) === name) ?? name) ?? undefined
+
+/** After a line of blanks, Node 20 also takes comments and `export` for a part of the next name. */
+const nameIn = (key: string): string => key.trim().replace(/^(.*\n)?\s*(export +)?/s, '')
+
+const textOf = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : String(value))
 
 export const fromVariables =
   (env: object): Source =>
@@ -51,7 +59,7 @@ export const fromVariables =
     const name = variableOf(option)
     const found = variableIn(env, name)
     // The variables of a Worker can also be JSON values.
-    const value = found === undefined || Array.isArray(found) ? found : String(found)
+    const value = found === undefined || Array.isArray(found) ? found : textOf(found)
     const isEmpty = typeof value === 'string' && unquoted(value) === ''
     if (isEmpty && NEVER_EMPTY.includes(option))
       throw refuseSetting({ name }, 'is empty: give it a value, or unset it to run without')
@@ -72,9 +80,9 @@ const ALSO_CALLED: Readonly<Record<string, string>> = {
 export function warnOfUnknownVariables(env: object, options: readonly string[], warn: Warn): void {
   const known = options.map(variableOf)
   const wrongNames = Object.fromEntries(options.map((option) => [option, ALSO_CALLED[option] ?? '']))
-  for (const name of Object.keys(env)) {
-    const rest = /^\s*TABKEEPER_(\w*)/i.exec(name)?.[1]
-    if (rest === undefined || known.includes(name.replace(/^\ufeff/, ''))) continue
+  for (const name of Object.keys(env).map(nameIn)) {
+    const rest = /^TABKEEPER_(\w*)/i.exec(name)?.[1]
+    if (rest === undefined || known.includes(name)) continue
     const meant = probablyMeant(rest, wrongNames)
     const hint = meant === null ? '.' : `: did you mean ${variableOf(meant)}?`
     warn(`The variable ${JSON.stringify(name)} is unknown and has no effect${hint}`)

@@ -4,7 +4,7 @@ import { chooseIceServers, IceSource } from '../../../src/mesh/ice-source.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 const failed = vi.fn<(why: string) => void>()
-const server = (urls: string) => [{ urls }]
+const server = (url: string) => [{ urls: [url], ...(url.startsWith('turn') && { username: 'u', credential: 'c' }) }]
 
 it('returns a static list unchanged', () => {
   expect(new IceSource(server('stun:a'), failed).servers()).toEqual(server('stun:a'))
@@ -58,9 +58,21 @@ it('calls the function again soon after a failure, because many pages need TURN'
 })
 
 it('the option wins over announced servers, and its function may return `{ iceServers }`', async () => {
-  const [own, announced] = [[{ urls: 'stun:127.0.0.1:1' }], [{ urls: 'stun:127.0.0.1:2' }]]
+  const [own, announced] = [server('stun:127.0.0.1:1'), server('stun:127.0.0.1:2')]
   const chosen = [undefined, [], () => ({ iceServers: own })].map((option) =>
     chooseIceServers(option, { iceServers: () => announced }, expect.unreachable)(),
   )
   expect(await Promise.all(chosen)).toEqual([announced, [], own])
+})
+
+it('leaves out what WebRTC would refuse, and names it once, without its password', async () => {
+  const report = vi.fn()
+  const source = new IceSource(() => [{ urls: ['stun:a?transport=udp', 'turn:ann:hunter2@b:0', 'turn:c'] }], report)
+  await source.servers()
+  vi.advanceTimersByTime(60_000)
+  expect(await source.servers()).toEqual(server('stun:a'))
+  expect(report.mock.calls.flat()).toEqual([
+    expect.stringMatching(/^"turn:b:0"/),
+    expect.stringMatching(/^"turn:c".*credential/),
+  ])
 })

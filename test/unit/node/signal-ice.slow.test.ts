@@ -94,3 +94,40 @@ test.each<[string, SignalOptions, number]>([
   expect([await ask(), await ask()]).toEqual(Array(2).fill({ type: 'ice', iceServers: [] }))
   expect(notices).toEqual(Array(count).fill(expect.stringContaining('--stun 3478')))
 })
+
+const TURN = { urls: ['turn:127.0.0.1'], username: 'ann', credential: 'hunter2' }
+
+test('one unusable URL from a function is reported, and pages get the others', async () => {
+  const { ask, notices } = await start({ ice: () => [STUN, 'turn:ann:hunter2@127.0.0.1?transport=tls'] })
+  expect((await ask())['iceServers']).toEqual([STUN])
+  expect(notices).toEqual([expect.stringContaining(' turn:127.0.0.1')])
+})
+
+test.each<[string, SignalOptions, number]>([
+  ['a list', { ice: [TURN] }, 1],
+  ['a function', { ice: () => [TURN] }, 1],
+  ['turnPublic', { ice: [TURN], turnPublic: true }, 0],
+  ['authorize', { ice: () => [TURN], authorize: () => true }, 0],
+])('TURN credentials cause one warning if every visitor gets them unintentionally: %s', async (_, options, count) => {
+  const { ask, notices } = await start(options)
+  expect([await ask(), await ask()]).toMatchObject(Array(2).fill({ iceServers: [TURN] }))
+  expect(notices).toEqual(Array(count).fill(expect.stringMatching(/^(?!.*hunter2).*--turn-public/)))
+})
+
+test.each(['list', 'function'])('the port of a TURN server in a %s is left free', async (form) => {
+  const first = await start({ stun: listen })
+  const port = (await first.ask())['stunPort'] as number
+  await first.server.close()
+  const ice = [{ ...TURN, urls: [`turn:127.0.0.1:${port}?transport=tcp`] }]
+  const { ask, notices } = await start({
+    stun: { ...listen, port },
+    ice: form === 'list' ? ice : () => ice,
+    turnPublic: true,
+  })
+  const { iceServers, stunPort } = await ask()
+  expect([iceServers, stunPort]).toEqual([[...ice, { urls: [`stun:127.0.0.1:${port}`] }], undefined])
+  expect(notices).toEqual([expect.stringContaining('left free')])
+  const turn = createSocket('udp4')
+  onTestFinished(() => void turn.close())
+  await once(turn.bind(port, listen.host), 'listening')
+})

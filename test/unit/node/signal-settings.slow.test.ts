@@ -1,4 +1,5 @@
 // Each setting in the forms that people type, at the command, `attachSignal` and the Worker.
+
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,6 +11,7 @@ import { SignalServer } from '../../../src/node/index.ts'
 import { signalOptionsOf } from '../../../src/node/signal/commands.ts'
 import { readSignalOptions } from '../../../src/node/signal/options.ts'
 import { SETTING_NAMES } from '../../../src/node/signal/settings.ts'
+import { forDriver } from '../../../src/node/stores/postgres-connections.ts'
 import { flagOf, LIMIT_NAMES, variableOf } from '../../../src/server/limits.ts'
 import { COMMON_READERS } from '../../../src/server/settings/settings.ts'
 import { fromOptions, type Warn } from '../../../src/server/settings/sources.ts'
@@ -46,6 +48,22 @@ const ROWS: readonly Row[] = [
     [name, ['30000', '30s', '0.5 min'], 30_000],
     [name, ['soon'], REFUSED],
   ]),
+  ['keepDays', ['1.000'], 1, 'warns'],
+  ['heartbeat', ['30'], 30, 'warns'],
+  ['heartbeat', ['30ms'], 30],
+  ['stun', ['0'], 0, 'warns'],
+  ['keep', ['postgres://app:hunter2@a:5432,b:5432/notes', 'postgres://a,b/notes'], REFUSED],
+  ['keep', ['postgres://app:a,b@db/notes?options=c,d'], 'postgres://app:a,b@db/notes?options=c,d'],
+  [
+    'ice',
+    [
+      'turn:1%3Aann:cHc%3D@a',
+      '{"ice_servers": [{"url": "turn:a", "username": "1:ann", "credential": "cHc="}]}',
+      '{"username": "1:ann", "password": "cHc=", "uris": ["turn:a"]}',
+    ],
+    [{ urls: ['turn:a'], username: '1:ann', credential: 'cHc=' }],
+  ],
+  ['ice', ['turn:ann:100%@a'], [{ urls: ['turn:a'], username: 'ann', credential: '100%' }]],
   ['founding.lease', ['never'], REFUSED],
   ['founding.topicsMax', ['1_000'], 1000],
   ['origins', [APP, `${APP}/`, `${APP}/notes/`, `${APP}:443`, APP.toUpperCase(), `${APP},`], [APP]],
@@ -247,4 +265,22 @@ test('a server whose limits are all unlimited stores logs, and reports their roo
   const writer = await Client.log(`ws://127.0.0.1:${server.address.port}`, hex())
   expect(writer.kept).toMatchObject({ quota: Number.MAX_SAFE_INTEGER, room: Number.MAX_SAFE_INTEGER })
   expect([await writer.append(SNAPSHOT), await writer.append()]).toMatchObject([{ next: 1 }, { next: 2 }])
+})
+
+test.each(['  \n', '\t\n\n', ' \r\n', '  \n# The token\n', '  \nexport '])(
+  'the token counts after %j in an environment file',
+  (before) => {
+    const file = join(folder, 'blanks')
+    writeFileSync(file, `PORT=8080\n${before}TABKEEPER_TOKEN=word\n`)
+    const env = execFileSync(process.execPath, [`--env-file=${file}`, '-p', 'JSON.stringify(process.env)'], { env: {} })
+    expect(signalOptionsOf([], JSON.parse(String(env)), expect.fail).token).toBe('word')
+  },
+)
+
+test.each([
+  ['sslrootcert=system', 'sslmode=verify-full'],
+  ['sslmode=require&sslrootcert=system&options=a%20b', 'options=a%20b&sslmode=verify-full'],
+  ['sslrootcert=system.pem', 'sslrootcert=system.pem'],
+])('the database driver gets %s as %s', (typed, meant) => {
+  expect(forDriver(`${DATABASE}?${typed}`)).toBe(`${DATABASE}?${meant}`)
 })

@@ -254,7 +254,10 @@ describe('a connection to a server', () => {
     expect(socket.sent.at(-1)).toBe('{"type":"ice"}')
     hear({ type: 'ice', iceServers: [], partial: true })
     line.end()
-    expect(line.ice.servers).toEqual([{ urls: `stun:${new URL(line.url).hostname}:3478` }, turn])
+    expect(line.ice.servers).toEqual([
+      { urls: [`stun:${new URL(line.url).hostname}:3478`] },
+      { ...turn, urls: [turn.urls] },
+    ])
   })
 
   it('reports once why the server is full, until it is admitted', () => {
