@@ -231,7 +231,9 @@ export class VirtualTab {
     }
     const { role } = this.#dialing
     const announce = (id: number, asks: boolean, calls: boolean): void =>
-      signal(id, (dialing) => dialing.announced(this.#id, 1, asks, world.now, role, calls))
+      signal(id, (dialing) =>
+        dialing.announced(this.#id, 1, world.now, { stands: role, wantsAnswer: asks, wantsDial: calls }),
+      )
     for (const order of orders) {
       if (order.kind === 'announce') for (const tab of tabs) announce(tab.#id, true, false)
       else if (order.kind === 'answer' || order.kind === 'askToDial') announce(order.to, false, order.kind !== 'answer')

@@ -293,7 +293,7 @@ export interface KeeperOpenOptions {
   readonly server?: string
   /**
    * Whether this page runs a replica (`member`) or not (`client`). A client is served by a member
-   * over a WebRTC data channel, and fails over to another member when that one is gone. A client
+   * over WebRTC or a relay, and fails over to another member when that one is gone. A client
    * ignores the options for creating the ensemble, voting and the worker.
    *
    * @defaultValue `'member'`

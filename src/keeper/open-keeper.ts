@@ -17,7 +17,7 @@ import { setUpSignaling } from './joining/page-signaling.ts'
 import { backgroundChunk, guestsChunk, loadChunk, QUEUE_EXTRAS } from './lazy.ts'
 import { loadAhead } from './load-ahead.ts'
 import { Notices, type TimedNotice } from './notices.ts'
-import { type CheckedOptions, mayHaveMembersElsewhere } from './options.ts'
+import type { CheckedOptions } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
 import { pageClock } from './page/clock.ts'
 import { readDebugSwitch } from './page/debug-switch.ts'
@@ -66,7 +66,7 @@ export async function openKeeper<K extends OpenedKeeper>(
 ): Promise<K> {
   readDebugSwitch()
   if (options.server !== undefined) checkWebSocket()
-  else checkPlatform(options.role ?? 'member', mayHaveMembersElsewhere(options))
+  else checkPlatform(options.role ?? 'member', options)
   const { onNotice, onProgress, onCopy } = options
   /** Aborts when a signaling server reports that the secret was changed. */
   const retired = new AbortController()

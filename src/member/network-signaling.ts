@@ -2,6 +2,7 @@
 // (signals) on a publish/subscribe topic, which is derived from the secret, or is the ensemble's
 // name if there is none. The route is a public hash of the name. It goes into the URL, so that a
 // signaling server can authorize and partition connections.
+import { withoutRepeats } from '../base/without-repeats.ts'
 import { type AddressSource, FreshAddresses, withoutQuery } from '../signaling/fresh-addresses.ts'
 import { Introductions } from '../signaling/introductions.ts'
 import { PlainSignaling } from '../signaling/plain-signaling.ts'
@@ -62,6 +63,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
     notice('LinkFailed', message),
   )
   if (servers !== null) reportRetirement(servers, key?.topic, name, notice)
+  const report = withoutRepeats((message) => notice('LinkFailed', message))
   let isProven = false
   /** One more transport: members forward signals for each other over their open links. */
   const introductions = new Introductions()
@@ -83,7 +85,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
     signaling: sealedBy(key, medium, forged),
     mismatchTopic: topicOfMismatches,
     openMedium: () => new SeveralSignalings(openMedia()),
-    ...(servers === null ? {} : { connections: (webRtc) => new MemberConnections(servers, webRtc, now) }),
+    ...(servers === null ? {} : { connections: (webRtc) => new MemberConnections({ servers, now, report }, webRtc) }),
     // A signaling server stores the ensemble's log only in encrypted form, so these need a secret.
     // `replicator` writes that log, `vote` lets it count as a voter, and `storedEnsemble` reads the
     // ensemble's id from it.

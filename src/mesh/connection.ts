@@ -14,6 +14,10 @@ export interface Connection {
    * immediately. No event follows. Idempotent.
    */
   close(): void
+  /** Describes each STUN or TURN server that has failed this connection. */
+  iceFaults?(): readonly string[]
+  /** Returns why the connection has not opened yet. */
+  explain?(): string
 }
 
 /** How a connection reaches the other side. `Inspection` describes the values. */
@@ -81,7 +85,7 @@ export type OpenMemberConnection = (
 export type RelayRace = (webRtc: OpenConnection) => OpenConnection
 
 /** True if WebRTC is available. Some browsers lack or disable it. */
-export const hasWebRtc = (): boolean => Reflect.get(globalThis, 'RTCPeerConnection') !== undefined
+export const hasWebRtc = (): boolean => typeof Reflect.get(globalThis, 'RTCPeerConnection') === 'function'
 
 /**
  * The maximum number of negotiation steps accepted per attempt. ICE candidates are buffered until a
@@ -91,6 +95,7 @@ export const STEPS_MAX = 256
 
 /** The close reason if no network path to the other side was found, or the path was lost. */
 export const FAILED = 'the connection failed'
+export const NO_WEBRTC = 'WebRTC is missing or turned off here'
 /** The reason if the other side has closed the connection on purpose. */
 export const CLOSED_BY_PEER = 'the other side closed it'
 

@@ -17,6 +17,14 @@ export type MeshOrder =
   | { readonly kind: 'dial' | 'accept'; readonly peer: ReplicaId; readonly attempt: number; readonly isFallback?: true }
   | { readonly kind: 'close'; readonly peer: ReplicaId; readonly attempt: number; readonly reason: string }
 
+interface Announcement {
+  /** The sender's role, or null if it names none. */
+  readonly stands?: Standing | null
+  readonly wantsAnswer?: boolean
+  /** True if the sender asks this member to dial it. */
+  readonly wantsDial?: boolean
+}
+
 /** The reason when an attempt took longer than `connectWithin`. */
 export const LATE = 'not connected in time'
 
@@ -150,9 +158,12 @@ export class Dialing {
    * on a dead connection to a signaling server.
    */
   #dropIfUnanswered(id: ReplicaId, peer: Peer, before: number, orders: MeshOrder[]): void {
-    const isLost = (link: Link): boolean => link.isUnanswered === true && isPending(link) && link.since <= before
-    if (peer.links.some(isLost)) peer.failures += 1
-    orders.push(...close(id, peer, 'its offer was lost', isLost))
+    const isUnanswered = (link: Link): boolean => link.isUnanswered === true && isPending(link)
+    if (!peer.links.some((link) => isUnanswered(link) && link.attempt === peer.lastAttempt && link.since <= before))
+      return
+    peer.failures += 1
+    // This includes the attempt's fallback, which would otherwise delay the next attempt.
+    orders.push(...close(id, peer, 'its offer was lost', isUnanswered))
   }
 
   /**
@@ -178,25 +189,27 @@ export class Dialing {
     return this.#status === null ? 'observes' : standingOf(this.#status)
   }
 
-  /**
-   * Handles a member's announcement. `asked` is true if it wants an answer, and `called` if it asks
-   * this member to dial.
-   */
+  /** Handles a member's announcement. */
   announced(
     from: ReplicaId,
     incarnation: number,
-    asked: boolean,
     now: number,
-    stands: Standing | null = null,
-    called = false,
+    { stands = null, wantsAnswer = false, wantsDial = false }: Announcement = {},
   ): MeshOrder[] {
     const orders: MeshOrder[] = []
     // If the table of known members is full, another member is evicted for the sender, unless the
     // sender is an observer that is no relay and asks for nothing.
-    const peer = this.#meet(from, incarnation, now, orders, asked || called || stands !== 'observes', called)
+    const peer = this.#meet(
+      from,
+      incarnation,
+      now,
+      orders,
+      wantsAnswer || wantsDial || stands !== 'observes',
+      wantsDial,
+    )
     if (peer === null) return orders
     peer.stands = stands
-    if (called) {
+    if (wantsDial) {
       peer.askedAt = now
       // The peer would not ask to be dialed if it had received this member's offer, so a pending
       // offer was probably lost. But a hidden page needs seconds to create its offer. So the
@@ -206,12 +219,12 @@ export class Dialing {
       this.#dropIfUnanswered(from, peer, now - patience, orders)
     }
     const needed = this.#needed(now)
-    if (asked && !isLinked(peer) && this.#answers(from, peer, needed, now)) {
+    if (wantsAnswer && !isLinked(peer) && this.#answers(from, peer, needed, now)) {
       peer.answeredAt = now
       orders.push({ kind: 'answer', to: from })
     }
     this.#dialIfDue(from, peer, needed, now, orders)
-    if (called && this.#full(from, peer)) orders.push({ kind: 'full', to: from })
+    if (wantsDial && this.#full(from, peer)) orders.push({ kind: 'full', to: from })
     return orders
   }
 
@@ -292,7 +305,7 @@ export class Dialing {
     const attempt = peer.fallback
     if (attempt === null) return []
     peer.fallback = null
-    begin(peer, attempt, now)
+    begin(peer, attempt, now).isUnanswered = true
     return [{ kind: 'dial', peer: id, attempt, isFallback: true }]
   }
 

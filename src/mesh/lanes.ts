@@ -4,8 +4,6 @@ import { parseNegotiation } from '../signaling/parse-signal.ts'
 import { STEPS_MAX } from './connection.ts'
 import { LanePolicy } from './lane-policy.ts'
 
-// This file is a lazy chunk. It is loaded only when packet loss holds up a file.
-
 /** Lanes are opened and closed in groups of this size. */
 const GROUP_LANES = 8
 /** A link adds no group once it has this many, whichever side has opened them. */

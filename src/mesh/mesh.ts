@@ -42,8 +42,6 @@ export class Mesh {
   readonly #dialing: Dialing
   /** The connections by `attemptKey`. Browsers close one that is not referenced. */
   readonly #links = new Map<string, MemberLink>()
-  /** The offer of a MessagePort link that `#take` is currently handling. */
-  #offered: PortOffer | null = null
   /** Members that did not answer an offer of MessagePorts. The next attempt uses the network. */
   readonly #silent = new Set<ReplicaId>()
   /**
@@ -225,17 +223,13 @@ export class Mesh {
       case 'announce':
       case 'here':
         return this.#carryOut(
-          this.#dialing.announced(
-            signal.from,
-            signal.incarnation,
-            // Whether to answer. A periodic (`routine`) announcement needs no answer if this member
-            // announces itself so often that the sender will not forget it.
-            signal.kind === 'announce' && !(signal.routine === true && this.#dialing.staysKnown),
-            now,
-            signal.relays === true ? 'relays' : (signal.stands ?? null),
-            // Whether the sender asks to be dialed.
-            signal.kind === 'here' && signal.call === true,
-          ),
+          this.#dialing.announced(signal.from, signal.incarnation, now, {
+            stands: signal.relays === true ? 'relays' : (signal.stands ?? null),
+            // A periodic (`routine`) announcement needs no answer if this member announces itself
+            // so often that the sender will not forget it.
+            wantsAnswer: signal.kind === 'announce' && !(signal.routine === true && this.#dialing.staysKnown),
+            wantsDial: signal.kind === 'here' && signal.call === true,
+          }),
         )
       case 'signal': {
         const { from, incarnation, attempt, data } = signal
@@ -289,24 +283,22 @@ export class Mesh {
     link?.connection?.signal(step)
   }
 
-  /** Opens a connection: with the ports just offered, by offering ports, or over the network. */
+  /** Opens a connection by offering ports, or over the network. */
   #connect(dial: Dial): void {
     const { peer, attempt } = dial
     const { exchange, incarnation } = this.#options
-    const offered = this.#offered
-    if (offered?.from === peer && offered.attempt === attempt)
-      return this.#linkByPorts(peer, attempt, offered.ends, false, offered.token)
     if (dial.kind === 'accept' || dial.isFallback || !exchange || this.#silent.delete(peer))
       return this.#connectByNetwork(dial)
-    void exchange.offer(peer, incarnation, attempt).then((taken) => this.#offerEnded(peer, attempt, taken))
+    void exchange.offer(peer, incarnation, attempt).then((taken) => this.#offerEnded(dial, taken))
   }
 
   /** Handles a link offered by another page of this browser. Returns whether it was accepted. */
   #take(offer: PortOffer): boolean {
     if (!this.#open) return false
-    this.#offered = offer
-    this.#carryOut(this.#dialing.stepArrived(offer.from, offer.incarnation, offer.attempt, this.#options.now()))
-    this.#offered = null
+    for (const order of this.#dialing.stepArrived(offer.from, offer.incarnation, offer.attempt, this.#options.now())) {
+      if (order.kind === 'accept') this.#linkByPorts(order, offer)
+      else this.#carryOut([order])
+    }
     return this.#links.has(attemptKey(offer.from, offer.attempt))
   }
 
@@ -314,19 +306,21 @@ export class Mesh {
    * Handles the outcome of this page's offer of ports: accepted, `unknown` (the exchange cannot
    * reach that member, or it declined) or `silent` (no answer in time).
    */
-  #offerEnded(peer: ReplicaId, attempt: number, taken: Taken): void {
+  #offerEnded(dial: Dial, taken: Taken): void {
+    const { peer, attempt } = dial
     const isCurrent = this.#open && this.#dialing.current(peer, attempt)
     if (taken === 'unknown' || (taken === 'silent' && this.#options.openConnection === null)) {
-      if (isCurrent) this.#connectByNetwork({ kind: 'dial', peer, attempt })
+      if (isCurrent) this.#connectByNetwork(dial)
     } else if (taken === 'silent') {
       this.#silent.add(peer)
       if (isCurrent) this.#dialing.closed(peer, attempt, false, this.#options.now())
-    } else if (isCurrent) this.#linkByPorts(peer, attempt, taken.ends, true, taken.token)
+    } else if (isCurrent) this.#linkByPorts(dial, taken)
     else for (const port of Object.values(taken.ends)) port.close()
   }
 
   /** Hands the worker its ends of a MessagePort link. Another page's worker has the other ends. */
-  #linkByPorts(peer: ReplicaId, attempt: number, ends: WorkerEnds, dialed: boolean, token: string): void {
+  #linkByPorts({ kind, peer, attempt }: Dial, { ends, token }: Pick<PortOffer, 'ends' | 'token'>): void {
+    const dialed = kind === 'dial'
     const link = this.#add(peer, attempt)
     link.connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
     link.route = 'local'
@@ -373,16 +367,11 @@ export class Mesh {
     const ended = (reason: string, again = false) => {
       if (!this.#dialing.current(peer, attempt)) return
       const now = this.#options.now()
-      const broke = reason === FAILED
-      // The end is expected for an extra attempt, and for an open link that has ended on purpose or
-      // is no longer needed.
-      const letGo = link.opened ? !broke || !this.#dialing.needs(peer, now) : this.#dialing.isExtra(peer, attempt)
+      const wasNeeded = link.opened
+        ? reason === FAILED && this.#dialing.needs(peer, now)
+        : !this.#dialing.isExtra(peer, attempt)
       this.#dialing.closed(peer, attempt, false, now)
-      // Emit the notice LinkFailed, unless the end is expected (`letGo`, `again`), the other side
-      // has closed the connection, or NoPath describes the failure. The other side also closes it
-      // after a refused handshake, whose reason the replica reports.
-      if (!letGo && !again && reason !== CLOSED_BY_PEER && !(broke && this.#noPath(peer, attempt)))
-        this.#listener.notice('LinkFailed', `The connection to replica ${peer} ended: ${reason}`, peer)
+      if (wasNeeded && !again) this.#reportFailure(dial, reason)
       this.#closeConnection(peer, attempt)
     }
     // The handshake's proof of the secret covers the certificate fingerprints of both ends, so that
@@ -411,6 +400,15 @@ export class Mesh {
     }
     link.fingerprints = fingerprints
     link.connection = openConnection(initiator, servers, events, dial)
+  }
+
+  /** Emits the notice for a needed link that has broken, or an only attempt that has failed. */
+  #reportFailure({ peer, attempt }: Dial, reason: string): void {
+    // The other side closes a connection on purpose, or after a refused handshake, whose reason the
+    // replica reports.
+    if (reason === CLOSED_BY_PEER) return
+    if (reason === FAILED && this.#noPath(peer, attempt)) return
+    this.#listener.notice('LinkFailed', `The connection to replica ${peer} ended: ${reason}`, peer)
   }
 
   #closeConnection(peer: ReplicaId, attempt: number): void {

@@ -9,12 +9,14 @@ import {
   type ConnectionEvents,
   FAILED,
   hasWebRtc,
+  NO_WEBRTC,
   type OpenConnection,
   refuse,
   STEPS_MAX,
 } from './connection.ts'
 import { channelsBy, SPARE } from './data-channels.ts'
-import type { Lanes } from './lanes.ts'
+import { watchIce } from './ice-faults.ts'
+import { Lanes } from './lanes.ts'
 import { relayed } from './relay.ts'
 
 /**
@@ -66,15 +68,24 @@ export const openRtcConnection: OpenConnection = (initiator, iceServers, events)
 export const openRelayedConnection: OpenConnection = (initiator, iceServers, events) =>
   openConnection({ iceServers: [...iceServers], iceTransportPolicy: 'relay' }, initiator, events)
 
-/** Makes a connection with simple-peer, whose own data channel stays unused. */
 function openConnection(config: RTCConfiguration, initiator: boolean, events: ConnectionEvents): Connection {
-  if (!hasWebRtc()) return refuse('this browser has no WebRTC', events)
+  if (!hasWebRtc()) return refuse(NO_WEBRTC, events)
+  try {
+    return openPeer(config, initiator, events)
+  } catch (error) {
+    // A blocker may have replaced any part of WebRTC.
+    return refuse(String(error), events)
+  }
+}
+
+/** Makes a connection with simple-peer, whose own data channel stays unused. */
+function openPeer(config: RTCConfiguration, initiator: boolean, events: ConnectionEvents): Connection {
   budget.spend()
   const peer = new SimplePeer({ initiator, trickle: true, config })
   const connection = peer._pc
   // simple-peer has no RTCPeerConnection if the browser refused to create one.
   if (connection === undefined) budget.collectClosed()
-  const lanes = connection && lazyLanes(connection, config, initiator)
+  const lanes = connection && lanesOf(connection, config, initiator)
   let open = true
   let steps = 0
   let why = 'the connection closed'
@@ -133,34 +144,29 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
       }
     },
     close,
+    iceFaults: connection === undefined ? () => [] : watchIce(connection, config),
   }
 }
 
-/** Returns the port through which the worker gets lanes. Their code is loaded on the first need. */
-function lazyLanes(
+/** Returns the port through which the worker gets lanes. */
+function lanesOf(
   main: RTCPeerConnection,
   { iceServers = [], iceTransportPolicy }: RTCConfiguration,
   initiator: boolean,
 ): { readonly port: MessagePort; close(): void } {
   const { port1: port, port2 } = new MessageChannel()
-  let code: Promise<typeof import('./lanes.ts') | null> | undefined
-  let lanes: Lanes | undefined
   const connect = (config: RTCConfiguration): RTCPeerConnection => {
     budget.spend()
     return new RTCPeerConnection(config)
   }
   const isDirect = async (): Promise<boolean> => iceTransportPolicy !== 'relay' && (await routeOf(main)) === 'direct'
-  port.onmessage = async ({ data }: MessageEvent<ToLanes>) => {
-    // Without the code, files continue over the one connection.
-    if (typeof data === 'string' || data?.isBacklogged) code ??= import('./lanes.ts').catch(swallow(null))
-    const loaded = await code
-    if (!loaded || main.signalingState === 'closed') return
-    lanes ??= new loaded.Lanes({ port, initiator, iceServers, connect, isDirect })
-    lanes.handle(data)
+  const lanes = new Lanes({ port, initiator, iceServers, connect, isDirect })
+  port.onmessage = ({ data }: MessageEvent<ToLanes>) => {
+    if (main.signalingState !== 'closed') lanes.handle(data)
   }
   const close = (): void => {
     port.close()
-    lanes?.close()
+    lanes.close()
   }
   return { port: port2, close }
 }

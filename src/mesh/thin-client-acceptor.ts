@@ -21,6 +21,8 @@ export interface AcceptorParts
    * opens. Returns a function to call when the connection has ended.
    */
   readonly files?: (channel: RTCDataChannel) => () => void
+  /** Called whenever a client looks for a member, which it does only while it has no connection. */
+  readonly onSeek?: (client: ReplicaId) => void
 }
 
 /** A thin client that is connected or connecting. */
@@ -42,7 +44,7 @@ interface ClientState {
  * Called for each client that has connected. `pipe` carries ZooKeeper's client protocol. The data
  * channel `talk` carries the messages that pages send each other through `keeper.channel`.
  */
-type Admit = (pipe: FramePipe, talk: RTCDataChannel) => void
+type Admit = (pipe: FramePipe, talk: RTCDataChannel, client: ReplicaId) => void
 
 /**
  * Accepts connections from thin clients, which are pages without a replica. Their data
@@ -90,6 +92,7 @@ export class ThinClientAcceptor {
     if (!this.#open || client === self) return
     // A client broadcasts `seek`, and sends an offer to one of the members that answer `here`.
     if (signal.kind === 'seek') {
+      this.#parts.onSeek?.(client)
       if (this.#role === null) return
       if (this.#clients.size >= LIMITS.clientLinksMax) return this.#full(client)
       signaling.send({ kind: 'here', ensemble, from: self, incarnation, to: client, stands: this.#role }, client)
@@ -107,8 +110,8 @@ export class ThinClientAcceptor {
   }
 
   /**
-   * Handles a client's negotiation step. An offer with a higher attempt number replaces that
-   * client's earlier connection.
+   * Handles a client's negotiation step. An attempt begins with an offer, or with the relay's
+   * description if the client's WebRTC makes none. It replaces that client's earlier connection.
    */
   #step(client: ReplicaId, attempt: number, step: Negotiation): void {
     const known = this.#clients.get(client)
@@ -117,7 +120,8 @@ export class ThinClientAcceptor {
       else if (known.steps.length < STEPS_MAX) known.steps.push(step)
       return
     }
-    if (step.type !== 'offer' || attempt < (known?.attempt ?? 0)) return
+    const isFirst = step.type === 'offer' || (step.type === 'socket' && this.#parts.withRelay !== undefined)
+    if (!isFirst || attempt < (known?.attempt ?? 0)) return
     if (known !== undefined) this.#end(client, known)
     if (this.#role === null) return
     if (this.#clients.size >= LIMITS.clientLinksMax) return this.#full(client)
@@ -150,7 +154,7 @@ export class ThinClientAcceptor {
         pipe.onclose = () => this.#end(client, state)
         control.addEventListener('open', () => {
           state.open = true
-          this.#admit(pipe, talk)
+          this.#admit(pipe, talk, client)
           // `admit` has replaced `pipe.onclose` with its own handler. Wrap that handler, so that
           // `#end` is still called.
           const closed = pipe.onclose

@@ -2,10 +2,12 @@ import { KeeperError } from '../base/errors.ts'
 import type { FramePipe } from '../base/frame-pipe.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
-import type { Negotiation, Signal } from '../signaling/signal.ts'
+import type { Signal } from '../signaling/signal.ts'
 import { NO_ENSEMBLE } from '../signaling/signal.ts'
 import { channelPipe } from './channel-pipe.ts'
 import type { Connection, OpenConnection, RelayRace } from './connection.ts'
+import { DIALING } from './dialing-limits.ts'
+import { MemberSearch } from './member-search.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
 /**
@@ -25,26 +27,25 @@ export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'si
   readonly talk?: (channel: RTCDataChannel) => void
 }
 
-/** All times are in milliseconds. */
-const CALL = {
-  /**
-   * How often the `seek` signal is repeated, because a signaling server may still be connecting.
-   */
-  seekEvery: 500,
-  /** How long the search lasts if no member answers. */
-  seekFor: 3000,
-  /**
-   * How long to wait for more answers after the first one. Otherwise the fastest member would get
-   * all clients.
-   */
-  gather: 150,
-  /** Replaces `gather` as long as every member that has answered is at its client limit. */
-  gatherPlaces: 1000,
-  /** How long the connection to the chosen member may take. */
-  connectWithin: 5000,
-} as const
+/** How long the chosen member may take to answer a description, in milliseconds. */
+const ANSWER_WITHIN = 5000
 
-type Step = (attempt: number, step: Negotiation) => void
+/** A member has answered the search, but no connection to it has opened. The message says why. */
+export class UnreachableError extends Error {}
+
+/** The connection to the chosen member. */
+interface Call {
+  readonly member: ReplicaId
+  readonly attempt: number
+  /** If true, the first deadline is never extended. */
+  readonly isHurried: boolean
+  readonly resolve: (pipe: FramePipe) => void
+  readonly reject: (error: Error) => void
+  state: 'connecting' | 'open'
+  connection?: Connection
+  pipe?: FramePipe
+  cancelDeadline?: () => void
+}
 
 /**
  * Connects a thin client, a page without a replica, to a randomly chosen *member*, a
@@ -55,16 +56,15 @@ export class ThinClientConnector {
   readonly #parts: ConnectorParts
   #ensemble: EnsembleId | null
   #attempt: number
-  /** Receives the members' answers while a search is running. */
-  #answered: ((member: ReplicaId, full: boolean) => void) | null = null
-  /** The chosen member, with the handlers for its negotiation steps and for its refusal. */
-  #partner: { readonly member: ReplicaId; readonly step: Step; readonly full: () => void } | null = null
+  #search: MemberSearch | null = null
+  #call: Call | null = null
   /**
    * The members that `connect` avoids if it has a choice: the one of the last successful
    * connection, and those that were tried since.
    */
   readonly #tried = new Set<ReplicaId>()
-  #hangUp: (() => void) | null = null
+  /** True if the latest call has opened, so that the next one is a failover. */
+  #wasConnected = false
 
   constructor(parts: ConnectorParts) {
     this.#parts = parts
@@ -79,7 +79,7 @@ export class ThinClientConnector {
 
   /** The member to which this page is connected or connecting. */
   get member(): ReplicaId | null {
-    return this.#partner?.member ?? null
+    return this.#call?.member ?? null
   }
 
   async join(): Promise<void> {
@@ -88,132 +88,119 @@ export class ThinClientConnector {
   }
 
   /**
-   * Closes the current connection, and opens a new one. Rejects if no member answers, or if the
-   * chosen one is unreachable or has become full; the caller should then retry. Rejects with
-   * `TooManySessions` if all members that answer are full.
+   * Closes the current connection, and opens a new one. Rejects if no member answers, or with
+   * UnreachableError if the chosen one is unreachable or has become full; the caller should then
+   * retry. Rejects with `TooManySessions` if all members that answer are full.
    */
   async connect(): Promise<FramePipe> {
-    this.#hangUp?.()
-    const { members, full } = await this.#seek()
-    if (members.length === 0 && full > 0)
-      throw new KeeperError('TooManySessions', `All ${full} members that answered have reached their client limit.`)
-    const fresh = members.filter((member) => !this.#tried.has(member))
-    if (fresh.length === 0) this.#tried.clear()
-    const choice = fresh.length === 0 ? members : fresh
-    const member = choice[Math.floor(this.#parts.random() * choice.length)]
-    if (member === undefined) throw new Error('No member answers.')
-    this.#tried.add(member)
-    return this.#dial(member, await this.#parts.iceServers())
+    const { signaling, self, after, iceServers } = this.#parts
+    this.hangUp()
+    const search = new MemberSearch(after, () =>
+      signaling.send({ kind: 'seek', ensemble: NO_ENSEMBLE, from: self, incarnation: 0 }),
+    )
+    this.#search = search
+    await search.ended
+    const member = this.#choose(search)
+    const servers = await iceServers()
+    if (this.#search !== search) throw new Error('This page has hung up.')
+    this.#search = null
+    // In a failover a session is at stake, so a member that stalls is soon left for another one.
+    // Without signaling servers, the member is in this browser, and no line can be slow.
+    const isHurried = (this.#wasConnected && search.available.size > 1) || this.#parts.withRelay === undefined
+    this.#wasConnected = false
+    return new Promise((resolve, reject) =>
+      this.#dial({ member, attempt: ++this.#attempt, isHurried, resolve, reject, state: 'connecting' }, servers),
+    )
   }
 
-  /** Closes the current connection, which calls the `onclose` of its pipe. */
+  /** Stops connecting, or closes the current connection, which calls the `onclose` of its pipe. */
   hangUp(): void {
-    this.#hangUp?.()
+    this.#search?.end()
+    this.#search = null
+    if (this.#call !== null) this.#end(this.#call, new Error('This page has hung up.'))
   }
 
   close(): void {
-    this.#hangUp?.()
+    this.hangUp()
     this.#parts.signaling.leave()
   }
 
-  /**
-   * Broadcasts `seek`. Resolves with the members that answered `here`, and the number of those that
-   * answered `full` because they have reached their client limit.
-   */
-  #seek(): Promise<{ readonly members: readonly ReplicaId[]; readonly full: number }> {
-    const { signaling, self, after } = this.#parts
-    return new Promise((resolve) => {
-      const found = new Set<ReplicaId>()
-      const full = new Set<ReplicaId>()
-      let stopAsking = (): void => {}
-      let stopWaiting = (): void => {}
-      const done = (): void => {
-        stopAsking()
-        stopWaiting()
-        this.#answered = null
-        resolve({ members: [...found], full: full.size })
-      }
-      const ask = (): void => {
-        signaling.send({ kind: 'seek', ensemble: NO_ENSEMBLE, from: self, incarnation: 0 })
-        stopAsking = after(CALL.seekEvery, ask)
-      }
-      const waitAtMost = (ms: number): void => {
-        stopWaiting()
-        stopWaiting = after(ms, done)
-      }
-      this.#answered = (member, isFull) => {
-        if (!isFull && found.size === 0) waitAtMost(CALL.gather)
-        else if (isFull && found.size + full.size === 0) waitAtMost(CALL.gatherPlaces)
-        const answers = isFull ? full : found
-        answers.add(member)
-      }
-      stopWaiting = after(CALL.seekFor, done)
-      ask()
+  #choose({ available, atLimit }: MemberSearch): ReplicaId {
+    if (available.size === 0 && atLimit.size > 0)
+      throw new KeeperError(
+        'TooManySessions',
+        `All ${atLimit.size} members that answered have reached their client limit.`,
+      )
+    const untried = [...available].filter((member) => !this.#tried.has(member))
+    if (untried.length === 0) this.#tried.clear()
+    const choice = untried.length === 0 ? [...available] : untried
+    const member = choice[Math.floor(this.#parts.random() * choice.length)]
+    if (member === undefined) throw new Error('No member answers.')
+    this.#tried.add(member)
+    return member
+  }
+
+  /** Resolves the call with a pipe for ZooKeeper's client protocol once `control` is open. */
+  #dial(call: Call, servers: readonly RTCIceServer[]): void {
+    const { self, signaling, openConnection, withRelay } = this.#parts
+    const { member, attempt } = call
+    const open = withRelay?.(openConnection) ?? openConnection
+    const ensemble = this.#ensemble ?? NO_ENSEMBLE
+    this.#call = call
+    this.#setDeadline(call, ANSWER_WITHIN)
+    call.connection = open(true, servers, {
+      onchannels: ({ control, bulk, talk }) => {
+        const pipe = channelPipe(control, LIMITS.messageBytesMax)
+        call.pipe = pipe
+        control.addEventListener('open', () => {
+          call.state = 'open'
+          call.cancelDeadline?.()
+          this.#wasConnected = true
+          this.#tried.clear()
+          // When this connection ends, another member is tried first.
+          this.#tried.add(member)
+          this.#parts.files?.(bulk)
+          this.#parts.talk?.(talk)
+          call.resolve(pipe)
+        })
+      },
+      onsignal: (data) => {
+        if (data.type !== 'candidate' && !call.isHurried) this.#setDeadline(call, ANSWER_WITHIN)
+        signaling.send({ kind: 'signal', ensemble, from: self, incarnation: 0, to: member, attempt, data }, member)
+      },
+      onclose: (reason) => this.#end(call, new UnreachableError(reason)),
     })
   }
 
-  /** Resolves with a pipe for ZooKeeper's client protocol once the `control` channel is open. */
-  #dial(member: ReplicaId, servers: readonly RTCIceServer[]): Promise<FramePipe> {
-    const { self, signaling, openConnection, withRelay, after } = this.#parts
-    const open = withRelay?.(openConnection) ?? openConnection
-    const attempt = ++this.#attempt
-    const ensemble = this.#ensemble ?? NO_ENSEMBLE
-    const head = { kind: 'signal', ensemble, from: self, incarnation: 0, to: member, attempt } as const
-    return new Promise((resolve, reject) => {
-      let pipe: FramePipe | null = null
-      let connection: Connection | null = null
-      let opened = false
-      const hangUp = (): void => {
-        stop()
-        if (this.#hangUp !== hangUp) return
-        this.#hangUp = null
-        this.#partner = null
-        connection?.close()
-        pipe?.close()
-        reject(new Error(`Replica ${member} cannot be reached.`))
-      }
-      const stop = after(CALL.connectWithin, hangUp)
-      this.#hangUp = hangUp
-      connection = open(true, servers, {
-        onchannels: ({ control, bulk, talk }) => {
-          const made = channelPipe(control, LIMITS.messageBytesMax)
-          pipe = made
-          control.addEventListener('open', () => {
-            stop()
-            opened = true
-            this.#tried.clear()
-            // When this connection ends, another member is tried first.
-            this.#tried.add(member)
-            this.#parts.files?.(bulk)
-            this.#parts.talk?.(talk)
-            resolve(made)
-          })
-        },
-        onsignal: (data) => signaling.send({ ...head, data }, member),
-        onclose: hangUp,
-      })
-      this.#partner = {
-        member,
-        step: (of, step) => {
-          if (of === attempt) connection?.signal(step)
-        },
-        full: () => {
-          if (!opened) hangUp()
-        },
-      }
-    })
+  #setDeadline(call: Call, ms: number): void {
+    if (call.state === 'open') return
+    call.cancelDeadline?.()
+    call.cancelDeadline = this.#parts.after(ms, () =>
+      this.#end(call, new UnreachableError(call.connection?.explain?.() ?? 'WebRTC did not connect in time')),
+    )
+  }
+
+  #end(call: Call, error: Error): void {
+    call.cancelDeadline?.()
+    if (this.#call !== call) return
+    this.#call = null
+    call.connection?.close()
+    call.pipe?.close()
+    call.reject(error)
   }
 
   #receive(signal: Signal): void {
     if (!('to' in signal) || signal.to !== this.#parts.self) return
-    if (signal.kind === 'here' || signal.kind === 'full') {
-      const full = signal.kind === 'full'
-      // The chosen member has given its last slot to another client meanwhile.
-      if (full && signal.from === this.#partner?.member) return this.#partner.full()
-      if (this.#answered === null) return
-      if (!full) this.#ensemble ??= signal.ensemble
-      if (signal.ensemble === (this.#ensemble ?? signal.ensemble)) this.#answered(signal.from, full)
-    } else if (signal.kind === 'signal' && signal.from === this.#partner?.member)
-      this.#partner.step(signal.attempt, signal.data)
+    const call = this.#call
+    if (call?.member === signal.from) {
+      if (signal.kind === 'full' && call.state === 'connecting')
+        this.#end(call, new UnreachableError('it has given its last place to another page'))
+      if (signal.kind !== 'signal' || signal.attempt !== call.attempt) return
+      if (signal.data.type !== 'candidate' && !call.isHurried) this.#setDeadline(call, DIALING.connectWithin)
+      call.connection?.signal(signal.data)
+    } else if (this.#search !== null && (signal.kind === 'here' || signal.kind === 'full')) {
+      if (signal.kind === 'here') this.#ensemble ??= signal.ensemble
+      if (signal.ensemble === (this.#ensemble ?? signal.ensemble)) this.#search.answered(signal.from, signal.kind)
+    }
   }
 }

@@ -83,10 +83,7 @@ test('a guest runs a job and a file in Web Workers, without a replica, and moves
   expect(await ended(guest)).toBe('revoked')
 })
 
-test('a link expires for a connected guest and for a new one, and a guest without WebRTC is told so', async ({
-  browsers,
-  servers,
-}) => {
+test('a link expires for a connected guest and for a new one', async ({ browsers, servers }) => {
   const [member, guest] = (await browsers(2)) as [Page, Page]
   await open(member, 'pool', { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) })
   await serve(member)
@@ -103,8 +100,6 @@ test('a link expires for a connected guest and for a new one, and a guest withou
   expect(await work(link)).toBe('served')
   expect(await ended(guest)).toBe('expired')
   expect(await work(link)).toBe('NoAuth')
-  await guest.evaluate(() => Reflect.deleteProperty(window, 'RTCPeerConnection'))
-  expect(await work(await invite(member))).toBe('Unsupported')
 })
 
 test('a link and a guest of 0.4 work, and the link is listed and revoked by its id', async ({ browsers, servers }) => {

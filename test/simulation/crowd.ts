@@ -190,7 +190,9 @@ export class Member implements Station {
     const { world } = this.#crowd
     if (to !== this.id)
       this.#crowd.signal(to, (other) =>
-        other.#carryOut(other.dialing.announced(this.id, 1, asks, world.now, role, calls)),
+        other.#carryOut(
+          other.dialing.announced(this.id, 1, world.now, { stands: role, wantsAnswer: asks, wantsDial: calls }),
+        ),
       )
   }
 

@@ -11,7 +11,7 @@ import { attempt } from '../../signaling/uncaught.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import { forgetGroup, isRemembered } from '../joining/groups.ts'
 import type { Keeper } from '../keeper.ts'
-import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere } from '../options.ts'
+import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere, usesServers } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import { checkPlatform } from '../page/platform.ts'
 import { devicesElsewhere } from './device-names.ts'
@@ -45,7 +45,7 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
   const leavesGroup = given.force === true && isRemembered(name)
   if (!leavesGroup && (options.server !== undefined || options.role === 'client'))
     throw new KeeperError('Unsupported', 'With `server` or the role client, a page stores no data to forget.')
-  checkPlatform('member', false)
+  checkPlatform('member', usesServers(options) ? options : {})
   // This browser stores no log. At most the entry that `Keeper.openGroup` writes to localStorage is
   // left, and `forgetGroup` removes it.
   if (!leavesGroup && (await ensemblesHere(name)).size === 0) return forgetGroup(name)

@@ -6,7 +6,7 @@ import { refuse } from '../../client/arguments.ts'
 import { attempt } from '../../signaling/uncaught.ts'
 import type { Entered } from '../joining/ensemble-finder.ts'
 import type { startMember } from '../open-keeper.ts'
-import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
+import type { CheckedOptions } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import { checkPlatform } from '../page/platform.ts'
 import type { TabListener } from '../tab/tab.ts'
@@ -33,7 +33,7 @@ export function demandForce(options: { readonly force?: unknown } | undefined): 
 export async function heldEnsembleToFork(options: CheckedOptions, start: typeof startMember): Promise<EnsembleId> {
   if (options.server !== undefined || options.role === 'client')
     throw new KeeperError('Unsupported', 'A page without a replica has nothing to recover from.')
-  checkPlatform('member', mayHaveMembersElsewhere(options))
+  checkPlatform('member', options)
   const { onNotice = () => undefined } = options
   const listener: TabListener = {
     ensemble: () => undefined,

@@ -1,3 +1,4 @@
+import { withoutRepeats } from '../../base/without-repeats.ts'
 import { AwakeClock } from '../awake-clock.ts'
 import type { Backend } from '../backend.ts'
 import { setUpClientSignaling } from '../joining/page-signaling.ts'
@@ -17,10 +18,10 @@ import { ThinClient } from './thin-client.ts'
  */
 export async function startClient(options: CheckedOptions, notice: TabListener['notice']): Promise<Backend> {
   const { ensemble, server } = options
-  if (server !== undefined)
-    return new ProxyClient(ensemble, server, (message) => notice({ code: 'LinkFailed', message }))
+  const failed = (message: string): void => notice({ code: 'LinkFailed', message })
+  if (server !== undefined) return new ProxyClient(ensemble, server, failed)
   const { filesOfThinClient } = await clientFilesChunk()
   const clock = new AwakeClock()
   const signaling = await setUpClientSignaling(options, (code, message) => notice({ code, message }))
-  return new ThinClient(options, signaling, { clock, files: filesOfThinClient(clock) })
+  return new ThinClient(options, signaling, { clock, files: filesOfThinClient(clock), failed: withoutRepeats(failed) })
 }

@@ -2,7 +2,7 @@ import { randomReplica } from '../../base/random-replica.ts'
 import type { Connector } from '../../client/frame-pipe.ts'
 import { relayed } from '../../mesh/relay.ts'
 import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connection.ts'
-import { ThinClientConnector } from '../../mesh/thin-client-connector.ts'
+import { ThinClientConnector, UnreachableError } from '../../mesh/thin-client-connector.ts'
 import type { Inspection } from '../api.ts'
 import type { AwakeClock } from '../awake-clock.ts'
 import type { Backend, RelayPort } from '../backend.ts'
@@ -11,15 +11,23 @@ import type { CheckedOptions } from '../options.ts'
 import { ClientBackend } from './client-backend.ts'
 import type { ThinClientFiles } from './thin-client-files.ts'
 
+interface ThinClientParts {
+  readonly clock: AwakeClock
+  readonly files: ThinClientFiles
+  /** Reports why a member cannot be reached. */
+  readonly failed: (message: string) => void
+}
+
 /**
- * The backend of a thin client: a page without a replica or storage. It connects over a WebRTC data
- * channel to any member of the ensemble that answers. The client's timers run in a worker, so that
+ * The backend of a thin client: a page without a replica or storage. It connects, directly or
+ * relayed, to any member of the ensemble that answers. The client's timers run in a worker, so that
  * its pings are not throttled while the page is hidden.
  */
 export class ThinClient extends ClientBackend {
   readonly lateNotice: Backend['lateNotice']
   readonly files: ThinClientFiles
   readonly #name: string
+  readonly #failed: ThinClientParts['failed']
   readonly #signaling: ClientSignaling
   readonly #connector: ThinClientConnector
   /** The newest connection's port for channel messages and RPC, until `connectRelay` takes it. */
@@ -29,13 +37,10 @@ export class ThinClient extends ClientBackend {
   /** The `connectRelay` calls that wait for the next connection. */
   readonly #waiting: (() => void)[] = []
 
-  constructor(
-    options: CheckedOptions,
-    signaling: ClientSignaling,
-    { clock, files }: { readonly clock: AwakeClock; readonly files: ThinClientFiles },
-  ) {
+  constructor(options: CheckedOptions, signaling: ClientSignaling, { clock, files, failed }: ThinClientParts) {
     super(clock)
     this.files = files
+    this.#failed = failed
     this.#name = options.ensemble
     this.#signaling = signaling
     this.lateNotice = {
@@ -61,7 +66,12 @@ export class ThinClient extends ClientBackend {
     })
   }
 
-  readonly connect: Connector = () => this.#connector.connect()
+  readonly connect: Connector = () =>
+    this.#connector.connect().catch((error: unknown) => {
+      if (error instanceof UnreachableError)
+        this.#failed(`A member has answered, but cannot be reached: ${error.message}.`)
+      throw error
+    })
 
   /**
    * Resolves with the port for channel messages and RPC. Each connection to a member has one, so

@@ -30,7 +30,8 @@ export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | '
    *
    * - `LinkFailed`: no member serves this page at the moment, a server cannot be reached, or the
    *   link has ended.
-   * - `NoPath`: a member has answered, but WebRTC cannot connect to it, so both need a TURN server.
+   * - `NoPath`: a member has answered, but neither WebRTC nor the relay connects to it. The message
+   *   names the cause for each.
    * - `TaskFailed`: a handler has failed.
    * - `Over`: a member serves this page now.
    */
@@ -72,7 +73,8 @@ export interface Guest extends AsyncDisposable {
  * @param handlers - As for `queue.worker`: functions that run in the page, or a module that runs in
  * Web Workers. They receive inputs and a job's `shared`, and return JSON values, Blobs and bytes.
  * @throws `KeeperError` with `BadArguments`, `NoAuth` if the link has expired or a member reports
- * it as revoked, `Unsupported` without WebRTC, `WorkerFailed` or `Aborted`.
+ * it as revoked, `WorkerFailed` or `Aborted`. The serving page's clock decides on expiry, so an
+ * expired link is refused only when no page has answered for about 6 s.
  */
 export const workFor = async <M extends TaskMap<M> = AnyTasks>(
   link: string | URL,

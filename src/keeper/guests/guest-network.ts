@@ -1,9 +1,7 @@
 import { fromBase64 } from '../../base/bytes.ts'
-import { KeeperError } from '../../base/errors.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
-import type { EnsembleId } from '../../base/ids.ts'
+import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import { randomReplica } from '../../base/random-replica.ts'
-import { hasWebRtc } from '../../mesh/connection.ts'
 import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connection.ts'
 import { ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
 import type { GuestNetwork } from '../../tasks/guests/guest-types.ts'
@@ -19,20 +17,17 @@ export type NetworkOptions = Pick<KeeperOpenOptions, 'signaling' | 'iceServers' 
  */
 const LINKS_PER_CONNECTION = 12
 const TICK_MS = 1000
-
-export function demandWebRtc(): void {
-  if (!hasWebRtc())
-    throw new KeeperError('Unsupported', 'Guests need WebRTC on both sides, which this browser lacks or forbids.')
-}
+/** The number of a link's latest guests whose return is noticed. A link has at most 1,024 slots. */
+const REMEMBERED_MAX = 2048
 
 export const connectionsBy = ({ iceTransportPolicy }: NetworkOptions): typeof openRtcConnection =>
   iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection
 
 /**
  * Accepts connections from guests, which are pages that run tasks without being members. They
- * connect by WebRTC, with the code that also accepts thin clients (pages without a replica). But
+ * connect through the code that also accepts thin clients (pages without a replica). But
  * each invitation link has its own signaling topic, and a guest's messages go to the queue's guest
- * service, never to the replica. Rejects with Unsupported without WebRTC or signaling servers.
+ * service, never to the replica. Rejects with Unsupported without signaling servers.
  */
 export async function guestNetwork(
   options: NetworkOptions & Pick<KeeperOpenOptions, 'ensemble'>,
@@ -41,7 +36,6 @@ export async function guestNetwork(
 ): Promise<GuestNetwork> {
   const { ensembleId: ensemble } = await inspected
   const failed = (message: string): void => notice({ code: 'LinkFailed', message })
-  demandWebRtc()
   const { guestMedia, routeForGuests } = await networkChunk()
   // `route` is a hash of the ensemble's name, by which signaling servers partition connections.
   const route = await routeForGuests(options)
@@ -56,18 +50,26 @@ export async function guestNetwork(
     connection.links += 1
     const { topicOf, iceServers, end } = await connection.media
     const pipes = new Set<FramePipe>()
+    // A guest page keeps its id. If it looks for a member again, then it has not crashed.
+    const returns = new Map<ReplicaId, () => void>()
+    const onSeek = (guest: ReplicaId): void => {
+      returns.get(guest)?.()
+      returns.delete(guest)
+    }
     const acceptor = new ThinClientAcceptor(
       {
         ...(await topicOf(id, fromBase64(key) ?? new Uint8Array())),
         ...{ ensemble: id as EnsembleId, self: randomReplica(crypto), incarnation: 1, now: () => performance.now() },
-        ...{ iceServers, openConnection: connectionsBy(options) },
+        ...{ iceServers, openConnection: connectionsBy(options), onSeek },
       },
       // `pipe` carries the guest's messages. `talk` is another data channel of the connection,
       // which is used only to detect its end.
-      (pipe, talk) => {
+      (pipe, talk, guest) => {
         pipes.add(pipe)
         talk.addEventListener('close', () => pipes.delete(pipe))
-        accept(pipe)
+        accept(pipe, new Promise((resolve) => void returns.set(guest, resolve)))
+        const [oldest = guest] = returns.keys()
+        if (returns.size > REMEMBERED_MAX) returns.delete(oldest)
       },
     )
     const ticks = setInterval(() => acceptor.ticked(), TICK_MS)

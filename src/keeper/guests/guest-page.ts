@@ -1,10 +1,10 @@
 import { backoff } from '../../base/backoff.ts'
 import { swallow } from '../../base/debug.ts'
-import { abortedBySignal, KeeperError } from '../../base/errors.ts'
+import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
 import { randomReplica } from '../../base/random-replica.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warn } from '../../client/known-options.ts'
-import { ThinClientConnector } from '../../mesh/thin-client-connector.ts'
+import { ThinClientConnector, UnreachableError } from '../../mesh/thin-client-connector.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { attempt } from '../../signaling/uncaught.ts'
 import { GuestRunner, type GuestRunnerParts } from '../../tasks/guests/guest-runner.ts'
@@ -20,7 +20,7 @@ import { pageClock } from '../page/clock.ts'
 import { readDebugSwitch } from '../page/debug-switch.ts'
 import { nextTurn } from '../page/next-turn.ts'
 import type { Guest, WorkForOptions } from './guest-api.ts'
-import { connectionsBy, demandWebRtc } from './guest-network.ts'
+import { connectionsBy } from './guest-network.ts'
 
 type Notice = Parameters<NonNullable<WorkForOptions['onNotice']>>[0]
 
@@ -38,6 +38,11 @@ const WORK_FOR: WrongNames<WorkForOptions> = {
 const PAUSES = [250, 10_000] as const
 /** The backoff is reset once a connection has lasted this many milliseconds. */
 const STABLE_MS = 1000
+/**
+ * The serving page decides whether a link has expired, because this device's clock may be wrong.
+ * That clock counts only after this many consecutive searches that no page has answered.
+ */
+const SEARCHES_BEFORE_EXPIRY = 2
 const NOTICES_MAX = 50
 const SLOTS_MAX = 16
 
@@ -46,10 +51,12 @@ const NO_MEMBER: Notice = {
   message:
     "No page serves this link, and this page keeps trying. One of the owner's pages must be open and call serveGuests() on the link's queue. If one does, the link has ended: ask for a new one.",
 }
-const NO_PATH: Notice = {
-  code: 'NoPath',
-  message:
-    'A page serves this link, but WebRTC finds no way to it, and no signaling server relays the connection. A TURN server is needed.',
+
+/** Returns the notice for a failed attempt in which a serving page has answered, or else null. */
+function refusalOf(error: Error): Notice | null {
+  if (error instanceof UnreachableError)
+    return { code: 'NoPath', message: `A page serves this link, but cannot be reached: ${error.message}.` }
+  return hasCode(error, 'TooManySessions') ? { code: 'LinkFailed', message: error.message } : null
 }
 
 /**
@@ -77,8 +84,6 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
   const known = Object.fromEntries(Object.entries(own).filter(([name]) => name in WORK_FOR))
   // Validate the network options as `Keeper.open` would.
   const network = checkOpenOptions({ ...known, signaling: own.signaling ?? signaling, ensemble: id, secret })
-  if (until <= Date.now()) throw new KeeperError('NoAuth', 'This link has expired: ask for a new one.')
-  demandWebRtc()
 
   const told = new Set<string>()
   // Emits each distinct notice only once.
@@ -101,7 +106,8 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
     const executor = isModule
       ? await WorkerPool.open(given as HandlerModule, pageClock, signal)
       : new PageExecutor(given, pageClock)
-    const guest = new GuestPage(connector, { executor, slots, device }, { until, signal, tell, told })
+    const terms = { until, signal, tell, told, whyUnreachable: media.whyUnreachable }
+    const guest = new GuestPage(connector, { executor, slots, device }, terms)
     void guest.ended.then(media.end)
     // `reason` is undefined if a member has accepted the guest. Otherwise it is the reason why the
     // guest ended first.
@@ -117,6 +123,8 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
 
 interface GuestTerms {
   readonly until: number
+  /** Returns why no signaling server is connected, or null if one is. */
+  readonly whyUnreachable: () => string | null
   readonly signal: AbortSignal | undefined
   readonly tell: (notice: Notice) => void
   /**
@@ -194,23 +202,33 @@ class GuestPage implements Guest {
   async #work(
     connector: ThinClientConnector,
     runs: GuestRunnerParts,
-    { until, signal, tell }: GuestTerms,
+    { until, signal, tell, whyUnreachable }: GuestTerms,
   ): Guest['ended'] {
     await connector.join()
+    let unanswered = 0
+    let isClockAhead = false
     for (let failures = 0; !signal?.aborted; failures++) {
-      if (until <= Date.now()) return 'expired'
-      const pipe = await connector.connect().catch(({ code, message }: KeeperError) => {
-        if (signal?.aborted) return
-        if (code === 'TooManySessions') tell({ code: 'LinkFailed', message })
-        else tell(message.startsWith('No member') ? NO_MEMBER : NO_PATH)
-      })
-      if (pipe !== undefined && !signal?.aborted) {
+      const outcome = await connector.connect().catch((error: Error) => error)
+      if (signal?.aborted) break
+      const seemsExpired: boolean = until <= Date.now() && !isClockAhead
+      if (outcome instanceof Error) {
+        const refusal = refusalOf(outcome)
+        unanswered = refusal === null ? unanswered + 1 : 0
+        if (seemsExpired && unanswered >= SEARCHES_BEFORE_EXPIRY) return 'expired'
+        const why = whyUnreachable()
+        tell(
+          refusal ??
+            (why === null ? NO_MEMBER : { code: 'LinkFailed', message: `This guest keeps trying, but ${why}` }),
+        )
+      } else {
+        unanswered = 0
         const began = pageClock.now()
         // Let the pool start Web Workers again if earlier ones failed to load.
         runs.executor.tryAgain?.()
-        this.#runner = new GuestRunner(pipe, runs)
+        this.#runner = new GuestRunner(outcome, runs)
         const { reason, ends } = await this.#runner.ended
         const wasStable = this.connected && pageClock.now() - began > STABLE_MS
+        isClockAhead ||= seemsExpired && this.connected
         this.connected = false
         const isFinal = ends === 'revoked' || ends === 'expired'
         const next = isFinal ? 'Ask for a new link.' : 'It tries to connect again.'

@@ -45,17 +45,21 @@ export interface LinkStatus {
  * really are offline.
  */
 export function failedStep(servers: SignalServers | null, { connecting, transferred }: LinkStatus): string | null {
-  const [first] = servers?.status ?? []
-  if (servers === null) return null
-  if (first === undefined) return 'the function `signaling` has returned no address yet.'
-  if (!servers.status.some(({ open }) => open)) {
-    const why = first.refused
-      ? `refuses this page: ${first.refused}`
-      : 'cannot be reached: it is down, or a filter blocks WebSockets'
-    return `the signaling server ${withoutQuery(first.url)} ${why}.`
-  }
+  const unreachable = whyUnreachable(servers)
+  if (servers === null || unreachable !== null) return unreachable
   // The keys of `transferred` are the linked peers, so this page has no link yet.
   return transferred.size === 0 && connecting.length > 0
     ? 'a member has answered, but no connection to it has opened yet: a firewall may block UDP.'
     : null
+}
+
+/** Returns why none of these signaling servers is connected, or null if one is. */
+export function whyUnreachable(servers: SignalServers | null): string | null {
+  if (servers === null || servers.status.some(({ open }) => open)) return null
+  const [first] = servers.status
+  if (first === undefined) return 'the function `signaling` has returned no address yet.'
+  const why = first.refused
+    ? `refuses this page: ${first.refused}`
+    : 'cannot be reached: it is down, or a filter blocks WebSockets'
+  return `the signaling server ${withoutQuery(first.url)} ${why}.`
 }

@@ -28,6 +28,7 @@ export const lazyWebRtc =
         if (connection !== null) connection.signal(step)
         else if (steps.length < STEPS_MAX) steps.push(step)
       },
+      iceFaults: () => connection?.iceFaults?.() ?? [],
       close: () => {
         open = false
         connection?.close()

@@ -1,4 +1,5 @@
 import { KeeperError } from '../../base/errors.ts'
+import { withoutRepeats } from '../../base/without-repeats.ts'
 import { hasChanges } from '../../member/changes-database.ts'
 import { raceRelay } from '../../member/links/client-connection.ts'
 import { connectMedia, reportRetirement, sealedBy, setUpNetworkSignaling } from '../../member/network-signaling.ts'
@@ -12,7 +13,7 @@ import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
 import { type CheckedOptions, isOwnSignaling, isSignaling } from '../options.ts'
 import { withOwnChanges } from '../secret/own-change.ts'
-import { failedStep, type LinkStatus, reportBlockedServers } from './blocked-servers.ts'
+import { failedStep, type LinkStatus, reportBlockedServers, whyUnreachable } from './blocked-servers.ts'
 import { EnsembleFinder } from './ensemble-finder.ts'
 import type { PageSignaling } from './page-signaling.ts'
 
@@ -20,7 +21,7 @@ export { expectOthers, expectsOthers } from '../../member/server-log/expected-de
 export { chooseIceServers }
 
 // The lazy chunk for signaling across browsers. A page loads it only if its ensemble has a secret
-// or may have members in other browsers, or if the option `iceServers` is a function.
+// or may have members in other browsers, or if it has the option `iceServers`.
 //
 // A *medium* is a transport for signals: the signaling servers, or a BroadcastChannel. A *topic* is
 // a publish/subscribe name on it, derived from a key if there is one. A *route* is a public hash of
@@ -62,12 +63,13 @@ export async function setUpPageSignaling(
     secret: secret || null,
     notice: withOwnChanges(name, () => setup.topic, notice),
   })
-  const stop = watchServers(setup.servers, (message) => notice('LinkFailed', message))
+  const failed = (message: string): void => notice('LinkFailed', message)
+  const stop = watchServers(setup.servers, failed)
   const end = (): void => {
     stop()
     setup.end()
   }
-  const clients = await clientTopic(setup.key?.client ?? null, name, setup.openMedium(), setup.servers)
+  const clients = await clientTopic(setup.key?.client ?? null, name, setup.openMedium(), relayOf(setup.servers, failed))
   return {
     ...{ ...setup, end, clients },
     // Explains why the page has no connection to other browsers, if a cause is known.
@@ -103,7 +105,7 @@ export async function setUpNetworkClient(
     stop()
     media.end()
   }
-  const clients = await clientTopic(key, name, new SeveralSignalings(media.openMedia()), media.servers)
+  const clients = await clientTopic(key, name, new SeveralSignalings(media.openMedia()), relayOf(media.servers, failed))
   // Emit the notice `SecretChanged` if a server reports that this topic is no longer in use.
   if (media.servers !== null)
     reportRetirement(
@@ -119,6 +121,8 @@ export async function setUpNetworkClient(
 export interface GuestMedia {
   /** Returns the topic for one invitation link, given the link's id and its key. */
   readonly topicOf: (link: string, key: Uint8Array) => Promise<ClientTopic>
+  /** Returns why no signaling server is connected, or null if one is. */
+  readonly whyUnreachable: () => string | null
   readonly iceServers: IceSource['servers']
   readonly end: () => void
 }
@@ -145,8 +149,10 @@ export async function guestMedia(
 ): Promise<GuestMedia> {
   const { servers, openMedia, end } = connectMedia(mediaOf(signaling), route, failed)
   const stop = watchServers(servers, failed)
+  const relay = relayOf(servers, failed)
   return {
-    topicOf: (link, key) => clientTopic(key, link, new SeveralSignalings(openMedia()), servers),
+    topicOf: (link, key) => clientTopic(key, link, new SeveralSignalings(openMedia()), relay),
+    whyUnreachable: () => whyUnreachable(servers),
     iceServers: chooseIceServers(iceServers, servers, failed),
     end: () => {
       stop()
@@ -176,13 +182,16 @@ async function clientTopic(
   clientKey: Uint8Array | null,
   name: string,
   medium: Signaling,
-  servers: SignalServers | null,
+  withRelay: RelayRace | null,
 ): Promise<ClientTopic> {
   const key = clientKey === null ? null : await deriveClientKeys(new Uint8Array(clientKey), name, crypto.subtle)
   // Undecryptable signals are not reported, because nobody can become a member through this topic.
   const clients = { topic: key?.topic ?? `clients of ${name}`, signaling: sealedBy(key, medium, () => undefined) }
-  return servers === null ? clients : { ...clients, withRelay: raceRelay(servers) }
+  return withRelay === null ? clients : { ...clients, withRelay }
 }
+
+const relayOf = (servers: SignalServers | null, failed: (message: string) => void): RelayRace | null =>
+  servers && raceRelay({ servers, now: () => performance.now(), report: withoutRepeats(failed) })
 
 /** Finds or creates the ensemble, and starts this page's replica in it. */
 export const enterEnsemble = (

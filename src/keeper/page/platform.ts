@@ -1,18 +1,22 @@
 import { KeeperError } from '../../base/errors.ts'
 import { hasWebRtc } from '../../mesh/connection.ts'
+import type { KeeperOpenOptions } from '../api.ts'
+import { isOwnSignaling, usesServers } from '../options.ts'
 
 const NEEDED = {
-  client: ['BroadcastChannel', 'RTCPeerConnection'],
-  // Members in one browser need no WebRTC, and WebKitGTK has none by default.
+  client: ['BroadcastChannel'],
   member: ['Worker', 'BroadcastChannel', 'MessageChannel', 'indexedDB'],
 } as const
 
 /**
  * Checks that the browser has the features that `role` needs. Throws `Unsupported` with a message
- * that names what is missing and the remedy. `acrossBrowsers` is true if the page must reach
- * members in other browsers.
+ * that names what is missing and the remedy. A page with signaling servers needs no WebRTC, because
+ * they can relay its links.
  */
-export function checkPlatform(role: keyof typeof NEEDED, acrossBrowsers: boolean): void {
+export function checkPlatform(
+  role: keyof typeof NEEDED,
+  { signaling }: Pick<KeeperOpenOptions, 'signaling'> = {},
+): void {
   if ('WorkerGlobalScope' in globalThis) {
     // Do not suggest the option `server` in a service worker, which cannot use `import()` to load
     // the code for it.
@@ -34,17 +38,18 @@ export function checkPlatform(role: keyof typeof NEEDED, acrossBrowsers: boolean
   const missing: string[] = NEEDED[role].filter((name) => Reflect.get(globalThis, name) === undefined)
   if (role === 'member' && globalThis.navigator?.locks === undefined) missing.push('Web Locks (navigator.locks)')
   if (role === 'member' && globalThis.indexedDB && !('databases' in indexedDB)) missing.push('indexedDB.databases')
-  if (role === 'member' && !('SharedWorker' in globalThis) && !hasWebRtc()) missing.push('SharedWorker or WebRTC')
+  const hasRoute = hasWebRtc() || usesServers({ signaling })
+  if (role === 'member' && !('SharedWorker' in globalThis) && !hasRoute) missing.push('SharedWorker or WebRTC')
   if (!('any' in AbortSignal)) missing.push('AbortSignal.any')
   if (missing.length > 0)
     throw new KeeperError(
       'Unsupported',
-      `Tabkeeper runs in a page of a browser that has ${missing.join(', ')}: Chrome or Edge 116, Firefox 126 or Safari 17.4, or later.`,
+      `Tabkeeper runs in a page of a browser that has ${missing.join(', ')}: Chrome or Edge 116, Firefox 126 or Safari 17.4, or later. Safari's Lockdown Mode removes such features: turn it off for this site.`,
     )
-  if (acrossBrowsers && !hasWebRtc())
+  if (!hasRoute && (role === 'client' || isOwnSignaling(signaling)))
     throw new KeeperError(
       'Unsupported',
-      'This browser has no WebRTC, or forbids it, so the page cannot reach other browsers. Without `signaling` it shares with the tabs of this one.',
+      'This browser has no WebRTC, or forbids it, so this page needs a signaling server that relays its links: give its address as `signaling`.',
       { path: 'signaling' },
     )
 }

@@ -1,14 +1,9 @@
-import { type Connection, type ConnectionEvents, FAILED, type RelayRace } from '../../mesh/connection.ts'
+import type { Connection, ConnectionEvents, RelayRace } from '../../mesh/connection.ts'
 import type { Channels } from '../../mesh/transfer-channels.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
 import { MovableChannel } from './movable-channel.ts'
-import {
-  allowingParallel,
-  headStartOf,
-  type LinkServers,
-  openThroughServer,
-  type RelayedConnection,
-} from './relayed-connection.ts'
+import { isForRelay, type LinkServers, NO_RELAY, Race, type RaceParts, STAYS_RELAYED_AFTER } from './race.ts'
+import { ServerLink } from './server-link.ts'
 
 /** The channels in the order of a ServerLink's ports. */
 const NAMES = ['control', 'bulk', 'files', 'talk'] as const
@@ -16,17 +11,19 @@ const NAMES = ['control', 'bulk', 'files', 'talk'] as const
 const LINGER = 250
 /** In milliseconds. A Durable Object hibernates after ten idle seconds, which ends its links. */
 const KEEP_ALIVE_EVERY = 5000
+/** How often the dialer checks whether the relay is due, in milliseconds. */
+const CHECK_EVERY = 100
 
 export const raceRelay =
-  (servers: LinkServers): RelayRace =>
+  (parts: RaceParts): RelayRace =>
   (webRtc) =>
   (initiator, iceServers, events) =>
-    new ClientConnection(servers, initiator, events, (own) => webRtc(initiator, iceServers, own))
+    new ClientConnection(parts, initiator, events, (own) => webRtc(initiator, iceServers, own))
 
 /**
- * Either end of a connection between a member and a thin client or guest. WebRTC has a head start,
- * and then races a signaling server's relay. If the relay wins and WebRTC connects later, the
- * channels move without an interruption, because a new connection would abort a guest's tasks.
+ * Either end of a connection between a member and a thin client or guest. Both routes of the Race
+ * belong to this one attempt. If the relay wins and WebRTC connects later, the channels move
+ * without an interruption, because a new connection would abort a guest's tasks.
  *
  * The relay's public keys travel in the same encrypted signals as WebRTC's fingerprints, which
  * authenticates both routes alike.
@@ -36,66 +33,57 @@ class ClientConnection implements Connection {
   readonly #initiator: boolean
   readonly #events: ConnectionEvents
   readonly #channels = NAMES.map(() => new MovableChannel(() => this.#review()))
-  readonly #direct: Connection
-  #webRtc: 'searching' | 'found' | 'failed' = 'searching'
-  #relayed: RelayedConnection | null = null
-  /** The relay is `possible` if both sides support it, and it has not been tried yet. */
-  #relay: 'none' | 'possible' | 'connecting' | 'open' | 'over'
-  #timer: ReturnType<typeof setTimeout> | undefined
+  readonly #race: Race
+  #relayed: ServerLink | null = null
+  #relay: 'untried' | 'connecting' | 'open' | 'over' = 'untried'
+  #relayFailure: string | null = null
+  readonly #checks: ReturnType<typeof setInterval> | undefined
+  #report: ReturnType<typeof setTimeout> | undefined
   #keepAlive: ReturnType<typeof setInterval> | undefined
   #isClosed = false
 
   constructor(
-    servers: LinkServers,
+    parts: RaceParts,
     initiator: boolean,
     events: ConnectionEvents,
     openDirect: (events: ConnectionEvents) => Connection,
   ) {
-    this.#servers = servers
+    this.#servers = parts.servers
     this.#initiator = initiator
     this.#events = events
-    this.#relay = !initiator && servers.links ? 'possible' : 'none'
     events.onchannels(Object.fromEntries(NAMES.map((name, i) => [name, this.#channels[i]])) as unknown as Channels)
-    this.#direct = openDirect({
+    this.#race = new Race(parts, initiator, openDirect, {
       onchannels: (channels) => {
         for (const [i, name] of NAMES.entries()) this.#channels[i]?.attachDirect(channels[name])
       },
-      onsignal: (step) => events.onsignal(this.#relay === 'none' ? step : allowingParallel(step)),
-      onroute: () => {
-        if (this.#webRtc === 'searching') this.#webRtc = 'found'
-      },
+      onsignal: events.onsignal,
       onclose: (reason) => {
-        this.#webRtc = 'failed'
-        const mayRelay =
-          this.#relay === 'possible' ? reason === FAILED : this.#relay !== 'none' && this.#relay !== 'over'
-        if (this.#isDirect || !mayRelay) this.#end(reason)
+        if (this.#isDirect) return this.#end(reason)
+        if (initiator) this.#startRelayIfDue()
+        this.#review()
       },
     })
+    if (initiator) this.#checks = setInterval(() => this.#startRelayIfDue(), CHECK_EVERY)
   }
 
   signal(step: Negotiation): void {
     if (this.#isClosed) return
-    if (step.type === 'socket') {
-      if (!this.#initiator) this.#startRelay()
-      return this.#relayed?.signal(step)
-    }
-    if (step.type === 'answer' && step.parallel && this.#initiator && this.#relay === 'none') {
-      this.#relay = 'possible'
-      const headStart = headStartOf(this.#servers)
-      this.#timer = setTimeout(() => {
-        // WebRTC gets more time for its handshakes once it has a path.
-        if (this.#webRtc === 'found') this.#timer = setTimeout(() => this.#startRelay(), 3 * headStart)
-        else this.#startRelay()
-      }, headStart)
-    }
-    this.#direct.signal(step)
+    if (!isForRelay(step)) return this.#race.signal(step)
+    if (!this.#initiator) this.#startRelay()
+    this.#relayed?.signal(step)
+  }
+
+  explain(): string {
+    const relay = this.#relay === 'untried' ? NO_RELAY : (this.#relayFailure ?? 'the relay did not open in time')
+    return [this.#race.explain(), relay, ...this.#race.iceFaults()].join(', and ').replace(/\.$/, '')
   }
 
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    clearTimeout(this.#timer)
-    this.#direct.close()
+    clearInterval(this.#checks)
+    clearTimeout(this.#report)
+    this.#race.close()
     for (const channel of this.#channels) channel.close()
     if (this.#relay === 'open') setTimeout(() => this.#closeRelay(), LINGER)
     else this.#closeRelay()
@@ -107,24 +95,36 @@ class ClientConnection implements Connection {
     return this.#channels.some(({ isDirect }) => isDirect)
   }
 
+  get #mayRelay(): boolean {
+    return this.#servers.links && this.#race.isParallel
+  }
+
+  #startRelayIfDue(): void {
+    if (this.#mayRelay && this.#race.isRelayDue) this.#startRelay()
+  }
+
   #startRelay(): void {
-    if (this.#relay !== 'possible' || this.#isDirect) return
+    clearInterval(this.#checks)
+    if (this.#relay !== 'untried' || this.#isDirect) return
     this.#relay = 'connecting'
     const pairs = NAMES.map(() => new MessageChannel())
-    this.#relayed = openThroughServer(this.#servers, {
+    this.#relayed = new ServerLink({
+      sockets: this.#servers.linkSockets(),
       ports: pairs.map(({ port1 }) => port1),
       initiator: this.#initiator,
       onsignal: this.#events.onsignal,
       onopen: () => {
         this.#relay = 'open'
+        this.#report = setTimeout(() => this.#race.reportIceFaults(), STAYS_RELAYED_AFTER)
         this.#keepAlive = setInterval(() => this.#relayed?.keepAlive(), KEEP_ALIVE_EVERY)
         // `control` opens last, because its listeners start to use the other channels.
         for (const [i, { port2 }] of [...pairs.entries()].reverse()) this.#channels[i]?.attachRelay(port2)
       },
-      onclose: () => {
+      onclose: (reason) => {
         // The channels of an open relay learn of its end on their ports, after its last messages.
         if (this.#relay === 'open') return
         this.#relay = 'over'
+        this.#relayFailure = `the relay failed (${reason})`
         this.#review()
       },
     })
@@ -134,8 +134,9 @@ class ClientConnection implements Connection {
   #review(): void {
     if (this.#isClosed) return
     const needsRelay = this.#channels.some((channel) => channel.needsRelay)
+    const lacksRelay = this.#relay === 'over' || (this.#relay === 'untried' && !this.#mayRelay)
     if (this.#channels[0]?.readyState === 'closed') this.#end('the connection closed')
-    else if (this.#relay === 'over' && (needsRelay || this.#webRtc === 'failed')) this.#end(FAILED)
+    else if (lacksRelay && (needsRelay || this.#race.hasFailed)) this.#end(this.explain())
     else if (!this.#isDirect || needsRelay) return
     // Only the initiator knows that a relay which has not opened here has carried nothing.
     else if (this.#relay === 'open' ? this.#channels.every(({ isDelivered }) => isDelivered) : this.#initiator)
@@ -143,7 +144,9 @@ class ClientConnection implements Connection {
   }
 
   #closeRelay(): void {
+    clearInterval(this.#checks)
     clearInterval(this.#keepAlive)
+    clearTimeout(this.#report)
     this.#relay = 'over'
     this.#relayed?.close('the relay was closed')
     this.#relayed = null

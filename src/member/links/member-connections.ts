@@ -3,27 +3,27 @@ import type { ReplicaId } from '../../base/ids.ts'
 import { attemptKey } from '../../base/link.ts'
 import { pageRelays } from '../../base/page-relays.ts'
 import {
+  CLOSED_BY_PEER,
   type Connection,
   type ConnectionEvents,
+  FAILED,
+  NO_WEBRTC,
   type OpenConnection,
   type OpenMemberConnection,
   refuse,
 } from '../../mesh/connection.ts'
 import type { WorkerEnds } from '../../mesh/transfer-channels.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
-import {
-  allowingParallel,
-  headStartOf,
-  type LinkServers,
-  openThroughServer,
-  type RelayedConnection,
-} from './relayed-connection.ts'
+import { type LinkServers, NO_RELAY, Race, type RaceParts, STAYS_RELAYED_AFTER } from './race.ts'
+import { ServerLink } from './server-link.ts'
 
 /**
- * How long the dialer waits for an answered attempt to connect, in milliseconds. It then gives up,
- * and tries the other route (WebRTC or relayed). Foreground pages connect within three seconds.
+ * How long the dialer waits for an attempt to connect, in milliseconds. It then gives up, and tries
+ * the other route (WebRTC or relayed). Foreground pages connect within three seconds.
  */
 const TRY_WITHIN = 10_000
+/** A relayed attempt gets this many round trips more, for two new WebSockets and its handshake. */
+const RELAY_ROUND_TRIPS = 8
 /**
  * If a member can only be reached through a signaling server and that server is disconnected, this
  * is how long to wait for it before trying WebRTC again, in milliseconds. The server may only be
@@ -42,17 +42,11 @@ type Dial = Parameters<OpenMemberConnection>[3]
 interface Attempt extends Dial {
   readonly initiator: boolean
   readonly since: number
-  /** When the other side's description arrived. Until then that side may be frozen or gone. */
-  answeredAt: number | null
   /** A link is `open` from the end of its handshake, and `silent` while nothing arrives on it. */
   state: 'connecting' | 'open' | 'silent' | 'over'
-  /**
-   * How a WebRTC attempt stands against the relay: it has its `headStart`, it is `racing` its
-   * fallback, it is `behind` a fallback that has opened, or it has `won` by finding a path.
-   */
-  race: 'headStart' | 'racing' | 'behind' | 'won'
-  /** Null for WebRTC. */
-  relayed: RelayedConnection | null
+  readonly connection: Race | ServerLink
+  /** How far the relayed attempt that races this WebRTC attempt has come. */
+  fallback: 'none' | 'dialed' | 'opened'
   /** When a relayed link next tries WebRTC, and how often it has done so. */
   retryAt: number
   retries: number
@@ -61,10 +55,10 @@ interface Attempt extends Dial {
 }
 
 /**
- * Opens a member's connections to other members. WebRTC has a head start, and then races a link
- * through a signaling server. A relayed link keeps retrying WebRTC, which replaces it on success.
- * If the routes cannot race, because one side lacks WebRTC or cannot hold two connections, they are
- * tried in turn.
+ * Opens a member's connections to other members. When the Race makes the relay due, that is dialed
+ * as an attempt of its own: beside the WebRTC attempt, or after it if it has failed or the other
+ * side cannot hold two connections. A relayed link keeps retrying WebRTC, which replaces it on
+ * success.
  *
  * The dialing side (`initiator`) chooses the route, and the other side follows. The two sides
  * negotiate by exchanging descriptions: SDP offers and answers for WebRTC, or steps of type
@@ -75,6 +69,7 @@ interface Attempt extends Dial {
  * (`again`) of `onclose` or `refuse` suppresses that notice.
  */
 export class MemberConnections {
+  readonly #parts: RaceParts
   readonly #servers: LinkServers
   /** Null if this process has no WebRTC. */
   readonly #webRtc: OpenConnection | null
@@ -87,18 +82,16 @@ export class MemberConnections {
   readonly #failed = new Map<ReplicaId, 'server' | 'neither'>()
   /** When a signaling server that relays links was last connected. */
   #linksAt = Number.NEGATIVE_INFINITY
-  /**
-   * Whether each member's last answer allowed a second connection. COMPAT(0.4): Its members close
-   * their link when they are dialed again. Remove when 0.4 is refused.
-   */
-  readonly #isParallel = new Map<ReplicaId, boolean>()
+  /** The latest race with each member. */
+  readonly #races = new Map<ReplicaId, Race>()
   /** The connections that have not ended, by `attemptKey`. */
   readonly #attempts = new Map<string, Attempt>()
 
-  constructor(servers: LinkServers, webRtc: OpenConnection | null, now: () => number) {
-    this.#servers = servers
+  constructor(parts: RaceParts, webRtc: OpenConnection | null) {
+    this.#parts = parts
+    this.#servers = parts.servers
     this.#webRtc = webRtc
-    this.#now = now
+    this.#now = parts.now
   }
 
   /** Starts one connection attempt, on the route that earlier failures with `peer` suggest. */
@@ -109,17 +102,20 @@ export class MemberConnections {
       return this.#byServer(true, events, dial)
     if (needsServer && this.#now() - this.#linksAt < SERVER_RETURNS_WITHIN)
       return refuse('the signaling server is away', events, true)
-    return this.#byWebRtc(this.#webRtc, true, iceServers, events, dial)
+    return this.#byWebRtc(true, iceServers, events, dial)
   }
 
   /** Records that the handshake of this attempt has succeeded. */
   opened(peer: ReplicaId, number: number): void {
     const attempt = this.#attempts.get(attemptKey(peer, number))
-    if (!attempt?.relayed || this.#failed.get(peer) === 'neither') this.#failed.delete(peer)
+    const relay = attempt?.connection instanceof ServerLink ? attempt.connection : null
+    if (relay === null || this.#failed.get(peer) === 'neither') this.#failed.delete(peer)
     if (attempt === undefined) return
     attempt.state = 'open'
-    if (attempt.relayed !== null) pageRelays.add(attempt)
-    for (const other of this.#othersOf(attempt)) if (other.race === 'racing') other.race = 'behind'
+    if (relay === null) return
+    pageRelays.add(attempt)
+    relay.flush()
+    for (const other of this.#othersOf(attempt)) if (other.fallback === 'dialed') other.fallback = 'opened'
   }
 
   /** Records whether an open link is silent. */
@@ -135,37 +131,60 @@ export class MemberConnections {
     const now = this.#now()
     if (this.#servers.links) this.#linksAt = now
     for (const attempt of [...this.#attempts.values()]) {
-      const isDue = attempt.relayed === null ? this.#tickWebRtc(attempt, now) : this.#tickRelayed(attempt, now)
+      const { connection } = attempt
+      const isDue =
+        connection instanceof Race
+          ? this.#tickWebRtc(attempt, connection, now)
+          : this.#tickRelayed(attempt, connection, now)
       if (isDue) dialBeside(attempt.peer)
     }
   }
 
   /** Times out a WebRTC attempt. Returns true if its fallback is due. */
-  #tickWebRtc(attempt: Attempt, now: number): boolean {
-    const { peer, initiator, state, race, answeredAt } = attempt
-    if (!initiator || state !== 'connecting' || answeredAt === null) return false
-    if (this.#othersOf(attempt).some((other) => other.state !== 'silent')) return false
+  #tickWebRtc(attempt: Attempt, race: Race, now: number): boolean {
+    const { peer, initiator, state, fallback } = attempt
+    if (!initiator || state !== 'connecting' || this.#isCovered(attempt)) return false
     // Only a new attempt has a new fallback. Without a relay that is still untried, the attempt
     // continues until the mesh times it out and emits the notice.
-    if (race === 'behind') attempt.abort('the relayed link has closed')
+    if (fallback === 'opened') attempt.abort('the relayed link has closed')
     else if (!this.#servers.links) return false
-    else if (race === 'headStart' && this.#isParallel.get(peer) === true) {
-      if (now - answeredAt < headStartOf(this.#servers)) return false
-      attempt.race = 'racing'
+    else if (fallback === 'none' && race.isParallel) {
+      if (!race.isRelayDue) return false
+      attempt.fallback = 'dialed'
       return true
-    } else if (now - attempt.since >= TRY_WITHIN && !this.#failed.has(peer)) attempt.abort('no path was found in time')
+    } else if (race.isAnswered && now - attempt.since >= TRY_WITHIN && !this.#failed.has(peer))
+      attempt.abort('no path was found in time')
     return false
   }
 
   /** Times out a relayed attempt. Returns true if an open relayed link should retry WebRTC. */
-  #tickRelayed(attempt: Attempt, now: number): boolean {
+  #tickRelayed(attempt: Attempt, relay: ServerLink, now: number): boolean {
+    const age = now - attempt.since
     if (attempt.state === 'connecting') {
-      attempt.relayed?.ticked()
-      if (now - attempt.since >= TRY_WITHIN) attempt.abort('it gave no answer through the signaling server')
+      // If the offer was lost too, the mesh dials again, which gives WebRTC its chance.
+      if (this.#rivalOf(attempt)?.isAnswered !== false) relay.ticked()
+      relay.flush()
+      if (age >= TRY_WITHIN + RELAY_ROUND_TRIPS * this.#servers.roundTrip)
+        attempt.abort('it gave no answer through the signaling server')
     }
-    if (!attempt.initiator || !isOpen(attempt) || now < attempt.retryAt) return false
+    if (!isOpen(attempt) || this.#webRtc === null) return false
+    const race = this.#races.get(attempt.peer)
+    if (age >= STAYS_RELAYED_AFTER) race?.reportIceFaults()
+    if (!attempt.initiator || now < attempt.retryAt) return false
     attempt.retryAt = now + backoff(RETRY_DIRECT[0], attempt.retries++, RETRY_DIRECT[1])
-    return this.#isParallel.get(attempt.peer) === true && this.#othersOf(attempt).length === 0
+    // COMPAT(0.4): Its members close their link when they are dialed again.
+    return race?.isParallel === true && this.#othersOf(attempt).length === 0
+  }
+
+  /** Returns the race of the WebRTC attempt that is connecting beside this relayed one. */
+  #rivalOf(dial: Dial): Race | null {
+    const rival = this.#othersOf(dial).find(({ state }) => state === 'connecting')?.connection
+    return rival instanceof Race ? rival : null
+  }
+
+  /** True if another connection to the same member works, or may still open. */
+  #isCovered(dial: Dial): boolean {
+    return this.#othersOf(dial).some(({ state }) => state !== 'silent')
   }
 
   /** Returns the other connections to the same member. */
@@ -176,13 +195,8 @@ export class MemberConnections {
   /** Accepts a connection. The dialer's first negotiation step shows which route it has chosen. */
   #accept(iceServers: readonly RTCIceServer[], events: Events, dial: Dial): Connection {
     let chosen: Connection | null = null
-    const choose = ({ type }: Negotiation): Connection => {
-      if (type === 'socket') return this.#byServer(false, events, dial)
-      if (this.#webRtc !== null) return this.#byWebRtc(this.#webRtc, false, iceServers, events, dial)
-      // An empty description asks the dialer to connect through a signaling server instead.
-      events.onsignal({ type: 'socket', sdp: '' })
-      return refuse('this process has no WebRTC', events, true)
-    }
+    const choose = ({ type }: Negotiation): Connection =>
+      type === 'socket' ? this.#byServer(false, events, dial) : this.#byWebRtc(false, iceServers, events, dial)
     return {
       signal: (step) => {
         chosen ??= choose(step)
@@ -193,59 +207,38 @@ export class MemberConnections {
   }
 
   /** Connects over WebRTC, and records a failure so that the next attempt can be relayed. */
-  #byWebRtc(
-    webRtc: OpenConnection,
-    initiator: boolean,
-    iceServers: readonly RTCIceServer[],
-    events: Events,
-    dial: Dial,
-  ): Connection {
+  #byWebRtc(initiator: boolean, iceServers: readonly RTCIceServer[], events: Events, dial: Dial): Connection {
     const { peer } = dial
-    // Only an attempt that was answered, but never opened, shows that WebRTC finds no path.
-    const lacksPath = (): boolean => attempt.state === 'connecting' && attempt.answeredAt !== null
-    const ended = (reason: string): void => {
-      const hasFailed = lacksPath()
+    const onclose = (reason: string): void => {
+      const hasOpened = attempt.state !== 'connecting'
       if (!this.#end(attempt)) return
-      const isCovered = attempt.race === 'behind' || this.#othersOf(dial).some(({ state }) => state !== 'silent')
-      events.onclose(reason, hasFailed && (isCovered || this.#turnsToServer(peer)))
+      if (hasOpened) return events.onclose(reason, false)
+      if (attempt.fallback === 'opened' || this.#isCovered(dial)) return events.onclose(reason, true)
+      // The mesh has its own notices for these two reasons.
+      const isKnown = reason === FAILED || reason === CLOSED_BY_PEER
+      // After any other failure of the side that was dialed, the dialer decides what follows.
+      const isRelayNext = initiator || isKnown ? this.#turnsToServer(peer) : this.#servers.links
+      if (isRelayNext) return events.onclose(reason, true)
+      race.reportIceFaults()
+      const relay = this.#servers.links ? 'the relay has failed too' : NO_RELAY
+      events.onclose(isKnown ? reason : `${race.explain()}, and ${relay}`, false)
     }
-    const attempt = this.#begin(dial, initiator, (reason) => {
-      connection.close()
-      ended(reason)
-    })
-    const connection = webRtc(initiator, iceServers, {
-      ...events,
-      onsignal: (step) => events.onsignal(allowingParallel(step)),
-      onroute: (route) => {
-        events.onroute?.(route)
-        // A fallback that opened now would be replaced immediately, which costs a synchronization.
-        if (attempt.race === 'racing')
-          this.#othersOf(dial)
-            .find(({ state }) => state === 'connecting')
-            ?.abort('WebRTC has found a path')
-        attempt.race = 'won'
-      },
-      onclose: ended,
-    })
+    const openWebRtc = (own: ConnectionEvents): Connection =>
+      this.#webRtc?.(initiator, iceServers, own) ?? refuse(NO_WEBRTC, own)
+    const race = new Race(this.#parts, initiator, openWebRtc, { ...events, onclose })
+    const attempt = this.#begin(dial, initiator, race, (reason) => race.fail(reason))
+    remember(this.#races, peer, race)
     return {
-      signal: (step) => {
-        if (step.type === 'answer') {
-          attempt.answeredAt ??= this.#now()
-          remember(this.#isParallel, peer, step.parallel === true)
-        }
-        if (step.type !== 'socket') return connection.signal(step)
-        // The other side has no WebRTC, and asks for a relayed link (see `#accept`).
-        connection.close()
-        if (!this.#end(attempt)) return
-        const why = 'it has no WebRTC, and no signaling server here carries links between members'
-        events.onclose(why, this.#turnsToServer(peer))
-      },
+      signal: (step) => race.signal(step),
       close: () => {
         // The mesh has timed out this attempt. Forget the earlier failures, so that the next WebRTC
         // failure falls back to relaying again.
-        if (lacksPath()) this.#failed.delete(peer)
+        if (attempt.state === 'connecting' && race.isAnswered) {
+          this.#failed.delete(peer)
+          if (this.#now() - attempt.since >= TRY_WITHIN) race.reportIceFaults()
+        }
         this.#end(attempt)
-        connection.close()
+        race.close()
       },
     }
   }
@@ -266,7 +259,7 @@ export class MemberConnections {
     // Records a failure unless the attempt ran beside another, and returns true if it is no news.
     const isExtra = this.#othersOf(dial).length > 0
     const failed = (): boolean => isExtra || this.#serverFailed(dial.peer)
-    if (!this.#servers.links) return refuse('no signaling server here carries links between members', events, failed())
+    if (!this.#servers.links) return refuse(NO_RELAY, events, failed())
     const { ends, ports } = portsOfLink()
     events.onchannels(ends)
     events.onroute?.('relayed')
@@ -276,14 +269,22 @@ export class MemberConnections {
       const again = attempt.state === 'connecting' && (failed() || this.#webRtc !== null)
       if (this.#end(attempt)) events.onclose(reason, again)
     }
-    const relayed = openThroughServer(this.#servers, { ports, initiator, onsignal: events.onsignal, onclose: ended })
-    const attempt = this.#begin(dial, initiator, (reason) => {
+    const relayed: ServerLink = new ServerLink({
+      sockets: this.#servers.linkSockets(),
+      ports,
+      initiator,
+      // A fallback that opened just before WebRTC would be replaced immediately, which costs a
+      // synchronization. So its handshake pauses whenever WebRTC has earned another head start.
+      isHeld: () => attempt.state === 'connecting' && this.#rivalOf(dial)?.isRelayDue === false,
+      onsignal: events.onsignal,
+      onclose: ended,
+    })
+    const attempt = this.#begin(dial, initiator, relayed, (reason) => {
       relayed.close(reason)
       ended(reason)
     })
-    attempt.relayed = relayed
     return {
-      signal: relayed.signal,
+      signal: (step) => relayed.signal(step),
       close: () => {
         if (attempt.state === 'connecting') failed()
         this.#end(attempt)
@@ -301,17 +302,15 @@ export class MemberConnections {
     return was === 'neither'
   }
 
-  #begin(dial: Dial, initiator: boolean, abort: Attempt['abort']): Attempt {
+  #begin(dial: Dial, initiator: boolean, connection: Attempt['connection'], abort: Attempt['abort']): Attempt {
     const since = this.#now()
     const attempt: Attempt = {
       ...dial,
       initiator,
       since,
-      // The accepting side already has the dialer's description.
-      answeredAt: initiator ? null : since,
       state: 'connecting',
-      race: 'headStart',
-      relayed: null,
+      connection,
+      fallback: 'none',
       retryAt: since + RETRY_DIRECT[0],
       retries: 0,
       abort,

@@ -4,8 +4,6 @@ import type { ServerSocket } from '../../signaling/server-connection.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
 import { agreeOnKeys, newPair, readDescription, type Sealer, writeDescription } from './link-keys.ts'
 
-// This file is a lazy chunk. It is loaded only when WebRTC finds no path promptly.
-
 export interface ServerLinkParts {
   /** A new WebSocket to each signaling server that relays links. */
   readonly sockets: readonly ServerSocket[]
@@ -18,6 +16,8 @@ export interface ServerLinkParts {
   readonly initiator: boolean
   /** Sends this end's description (its public key and the link's id) through signaling. */
   readonly onsignal: (step: Negotiation) => void
+  /** While this returns true, no message is sent. `flush` then sends those that have waited. */
+  readonly isHeld?: () => boolean
   /** Called once when messages can flow: first at the initiator, and then at the other end. */
   readonly onopen?: () => void
   /** Called once when the link ends, but not after `close`. */
@@ -115,7 +115,7 @@ export class ServerLink {
     }
     this.#sealer = this.#pair.then((pair) => agreeOnKeys(pair, theirs.key, this.#parts.initiator))
     this.#sealer.then(
-      () => this.#pump(),
+      () => this.flush(),
       () => this.#end('a description that does not fit'),
     )
   }
@@ -132,7 +132,7 @@ export class ServerLink {
   /** Sends a message without effect, so that the signaling server does not find the link idle. */
   keepAlive(): void {
     this.#acknowledge()
-    this.#pump()
+    this.flush()
   }
 
   /** Closes the link. Messages that are being encrypted are still sent. `onclose` is not called. */
@@ -195,7 +195,7 @@ export class ServerLink {
   #choose(chosen: ServerSocket): void {
     this.#socket = chosen
     for (const socket of this.#parts.sockets) if (socket !== chosen) socket.close()
-    this.#pump()
+    this.flush()
   }
 
   #fromServer(socket: ServerSocket, data: unknown): void {
@@ -225,7 +225,7 @@ export class ServerLink {
       this.#untaken[i] = (this.#untaken[i] ?? 0) - data
       this.#queue(0, textMessage(i, KIND.taken, String(data)))
     } else this.#queue(i, textMessage(i, KIND.end, String(data)))
-    this.#pump()
+    this.flush()
     // The other end may be an untrusted guest, which could acknowledge bytes without reading them.
     if (this.#waitingBytes + (this.#socket?.bufferedAmount ?? 0) > LIMITS.linkQueueBytesMax)
       this.#end('the other end does not read')
@@ -245,8 +245,8 @@ export class ServerLink {
   /**
    * Sends all queued `control` messages, then those of the other ports round robin, up to WINDOW.
    */
-  #pump(): void {
-    if (!this.#open || this.#socket === null || this.#sealer === null) return
+  flush(): void {
+    if (!this.#open || this.#socket === null || this.#sealer === null || this.#parts.isHeld?.()) return
     if (this.#parts.initiator && this.#onopen !== undefined) {
       // The other end learns from the first message which socket is in use.
       this.#acknowledge()
@@ -290,7 +290,7 @@ export class ServerLink {
       const arrived = Number(fromUtf8(body))
       while (this.#inWindow[0] !== undefined && this.#inWindow[0].end <= arrived)
         this.#inWindowBytes -= this.#inWindow.shift()?.bytes ?? 0
-      return this.#pump()
+      return this.flush()
     }
     // `taken` reports travel in the `control` queue, so they do not count towards the window.
     if (i > 0 && kind !== KIND.taken) this.#count(message.length)
@@ -315,7 +315,7 @@ export class ServerLink {
     this.#arrivedHere += bytes
     if (this.#arrivedHere - this.#reported < WINDOW / 4) return
     this.#acknowledge()
-    this.#pump()
+    this.flush()
   }
 
   #acknowledge(): void {

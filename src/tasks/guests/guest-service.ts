@@ -156,9 +156,9 @@ export class GuestService extends Opaque implements AsyncDisposable {
     // All guests of the link take their slots from this one counter.
     const free = { slots: link.slots }
     const parts = { ...this.#parts, clock, link, free, changed: this.#changed, isLinkValid: () => served.isValid() }
-    const accept = (pipe: FramePipe): void => {
+    const accept = (pipe: FramePipe, returned?: Promise<void>): void => {
       served.checkExpiry()
-      const guest = new ServedGuest(pipe, { ...parts, id: nonce(context.random) })
+      const guest = new ServedGuest(pipe, { ...parts, id: nonce(context.random), returned })
       if (served.goodbye === null) this.#guests.add(guest)
       else void guest.drop(served.goodbye.reason, served.goodbye.ends)
     }

@@ -137,10 +137,13 @@ export interface GuestNetwork {
   readonly ensemble: string
   /** Aborts when the ensemble's secret is changed, before the keeper closes. */
   readonly secretChanged?: AbortSignal
-  /** Accepts the guests of this link until the signal aborts. */
+  /**
+   * Accepts the guests of this link until the signal aborts. `returned` resolves if the guest's
+   * page outlives this connection, and looks for a new one.
+   */
   listen(
     link: { readonly id: string; readonly key: string },
-    accept: (pipe: FramePipe) => void,
+    accept: (pipe: FramePipe, returned?: Promise<void>) => void,
     signal: AbortSignal,
   ): void
 }

@@ -35,6 +35,8 @@ export interface ServedGuestParts {
   readonly free: { slots: number }
   /** Resolves with false, after dropping the guest, if its link has ended. */
   readonly isLinkValid: () => Promise<boolean>
+  /** Resolves if the guest's page outlives its connection. Undefined if that cannot be known. */
+  readonly returned?: Promise<void> | undefined
   readonly resultBytesMax: number
   readonly openWorker: OpenGuestWorker
   /** The application's check of a result. A falsy value or an exception refuses it. */
@@ -85,6 +87,10 @@ const PENALTY = 5000
  * would otherwise return to the queue whole, with the item that was the cause.
  */
 const OUTCOMES_WITHIN = 10_000
+/** A guest whose connection has closed counts as crashed unless it returns within this time. */
+const RETURN_WITHIN = 8000
+
+const lossOf = (reason: string): GuestLostError => new GuestLostError(`its guest was lost: ${reason}`)
 
 /** Clamps an untrusted value to a number from 0 to `most`. */
 const inRange = (value: unknown, most: number): number => Math.min(most, Math.max(0, Number(value) || 0))
@@ -139,7 +145,8 @@ export class ServedGuest implements Executor {
     this.#channel = new GuestChannel(pipe, parts.clock, {
       announced: (message, textBytes, bytes) => this.#announced(message, textBytes, bytes),
       received: (message, parcel) => this.#received(message, parcel),
-      closed: (reason, isViolation) => (isViolation ? this.#punish(`it has sent ${reason}`) : this.#lose(reason)),
+      closed: (reason, isViolation) =>
+        isViolation ? this.#punish(`it has sent ${reason}`) : this.#disconnected(reason),
     })
   }
 
@@ -161,8 +168,7 @@ export class ServedGuest implements Executor {
       if (penalty > 0) clock.after(penalty, release)
       else release()
       this.onChange()
-      for (const tag of [...this.#sent.all.keys()])
-        this.#take(tag).reject(ends ? new GivenBackError() : new RunnerLostError())
+      for (const task of this.#takeAll()) task.reject(ends ? new GivenBackError() : new RunnerLostError())
       changed()
     }
     // If closing fails, the worker's ephemeral znode is deleted when the session ends.
@@ -207,11 +213,31 @@ export class ServedGuest implements Executor {
     void this.drop('the serving page takes no tasks any more')
   }
 
+  /** Handles a connection that has closed without a `bye`, as when a load balancer cuts it. */
+  #disconnected(reason: string): void {
+    const { clock, returned } = this.#parts
+    if (returned === undefined || this.#sent.all.size === 0) return this.#lose(reason)
+    const tasks = this.#takeAll()
+    // The wait must not count towards the tasks' timeouts.
+    const resumes = tasks.map(({ call }) => call.pause())
+    const settle = (error: Error): void => {
+      stopTimer()
+      for (const resume of resumes.splice(0)) resume()
+      for (const task of tasks.splice(0)) task.reject(error)
+    }
+    const stopTimer = clock.after(RETURN_WITHIN, () => settle(lossOf(reason)))
+    void returned.then(() => settle(new GivenBackError()))
+    void this.drop(reason, undefined, 0, RETURN_WITHIN + OUTCOMES_WITHIN)
+  }
+
   /** Drops a guest that may have crashed, and counts that against each of its tasks. */
   #lose(reason: string, penalty = 0): void {
-    const error = new GuestLostError(`its guest was lost: ${reason}`)
-    for (const tag of [...this.#sent.all.keys()]) this.#take(tag).reject(error)
+    for (const task of this.#takeAll()) task.reject(lossOf(reason))
     void this.drop(reason, undefined, penalty, OUTCOMES_WITHIN)
+  }
+
+  #takeAll(): PendingCall<FailedItem | undefined, Sent>[] {
+    return [...this.#sent.all.keys()].map((tag) => this.#take(tag))
   }
 
   #timedOut(): void {

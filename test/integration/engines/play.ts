@@ -44,11 +44,15 @@ export class Play {
 
   /**
    * Another ensemble, which two browsers share by a signaling server: this one, and a second one
-   * with a profile of its own.
+   * with a profile of its own, by default of the same engine.
    */
-  async withOtherBrowser(signaling: string, story: (here: Play, there: Play) => Promise<void>): Promise<void> {
+  async withOtherBrowser(
+    signaling: string,
+    story: (here: Play, there: Play) => Promise<void>,
+    startOther = (): Promise<Browser> => this.#start('other'),
+  ): Promise<void> {
     const address = `${this.#address}-shared&signaling=${signaling}`
-    const browser = await this.#start('other')
+    const browser = await startOther()
     const plays = [new Play(this.#browser, this.#start, address), new Play(browser, this.#start, address)] as const
     try {
       await story(...plays)

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Keeper } from '../../../src/index.ts'
 import { SignalServer } from '../../../src/node/index.ts'
+import { ENGINES, type Engine } from './engines.ts'
 import type { Page, Play } from './play.ts'
 
 /** Throws if the promise does not hold. May say in a few words how it holds in this browser. */
@@ -312,8 +313,6 @@ export const STORIES: Readonly<Record<string, Story>> = {
   },
 
   async 'Another browser joins'(play) {
-    const [page] = await play.pages(2)
-    if (!(await page.do(() => 'RTCPeerConnection' in window))) return 'no WebRTC'
     const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
     try {
       await play.withOtherBrowser(`ws://127.0.0.1:${server.address.port}`, async (here, there) => {
@@ -330,7 +329,6 @@ export const STORIES: Readonly<Record<string, Story>> = {
 
   async 'A guest runs a job'(play) {
     const [page] = await play.pages(1)
-    if (!(await page.do(() => 'RTCPeerConnection' in window))) return 'no WebRTC'
     const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
     try {
       await play.withOtherBrowser(`ws://127.0.0.1:${server.address.port}`, async (_, there) => {
@@ -364,9 +362,53 @@ export const STORIES: Readonly<Record<string, Story>> = {
     return 'yes'
   },
 
+  async "A guest and a member run the tasks of a Chromium's job"(play) {
+    const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-engines-chromium-'))
+    const chromium = ENGINES.find(({ name }) => name.startsWith('Chromium')) as Engine
+    const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
+    const [guest] = await play.pages(1)
+    const story = async (here: Play, there: Play): Promise<void> => {
+      const [owner] = await there.pages(1)
+      const link = await owner.do(async (keeper) => {
+        await keeper.queue('guest').serveGuests()
+        return keeper.invitation({ role: 'guest', queue: 'guest', tasks: ['twice'] })
+      })
+      await guest.do(
+        async (_, library, text) => {
+          await (await import(library)).workFor(text, { twice: (file: Blob) => new Blob([file, file]) })
+        },
+        'tabkeeper',
+        link,
+      )
+      const [member] = await here.pages(1)
+      await member.do(async (keeper) => {
+        await keeper.queue('member').worker({ twice: (file) => new Blob([file as Blob, file as Blob]) })
+      })
+      for (const role of ['guest', 'member']) {
+        const right = await owner.do(async (keeper, queue) => {
+          const texts = [1, 10, 100, 50_000].map((n) => `${n}.`.repeat(n))
+          const job = await keeper.queue(queue).map(
+            'twice',
+            texts.map((text) => new Blob([text])),
+          )
+          const results = await Promise.all(
+            (await job.result({ timeout: 60_000 })).map((file) => (file as Blob).text()),
+          )
+          return texts.filter((text, i) => results[i] === text + text).length
+        }, role)
+        equal(right, 4, `the right results of the ${role}`)
+      }
+    }
+    try {
+      await play.withOtherBrowser(`ws://127.0.0.1:${server.address.port}`, story, () => chromium.start(profile))
+    } finally {
+      await server.close()
+      rmSync(profile, { recursive: true, force: true, maxRetries: 5 })
+    }
+    return (await guest.do(() => 'RTCPeerConnection' in window)) ? 'yes' : 'yes, relayed'
+  },
+
   async 'Two browsers take turns, with the vote at a server that keeps data'(play) {
-    const [page] = await play.pages(1)
-    if (!(await page.do(() => 'RTCPeerConnection' in window))) return 'no WebRTC'
     const keep = mkdtempSync(join(tmpdir(), 'tabkeeper-engines-keep-'))
     const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, keep, firstStart: true })
     try {

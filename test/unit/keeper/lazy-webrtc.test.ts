@@ -20,7 +20,7 @@ test('a connection starts once its lazy chunk has loaded, unless it was closed b
   const { ended } = connect()
   closed.connection.signal({ type: 'answer', sdp: '' })
   closed.connection.close()
-  await expect.poll(() => ended).toEqual(['this browser has no WebRTC'])
+  await expect.poll(() => ended).toEqual(['WebRTC is missing or turned off here'])
   expect(closed.ended).toEqual([])
 })
 

@@ -10,28 +10,39 @@ beforeEach(() => {
 afterEach(() => vi.unstubAllGlobals())
 
 test('tabs of one browser need no WebRTC', () => {
-  expect(() => checkPlatform('member', false)).not.toThrow()
+  expect(() => checkPlatform('member')).not.toThrow()
 })
 
 test('tabs with neither a SharedWorker nor WebRTC are refused: they could not find each other', () => {
   vi.stubGlobal('SharedWorker', undefined)
   // As in a browser that has no such name at all.
   Reflect.deleteProperty(globalThis, 'SharedWorker')
-  expect(() => checkPlatform('member', false)).toThrow(/SharedWorker or WebRTC/)
+  expect(() => checkPlatform('member')).toThrow(/SharedWorker or WebRTC/)
 })
 
-test('a page that must reach other browsers gets an error without WebRTC, which names what still works', () => {
-  expect(() => checkPlatform('member', true)).toThrow(
+test('with signaling servers, no role needs WebRTC or a SharedWorker', () => {
+  Reflect.deleteProperty(globalThis, 'SharedWorker')
+  for (const role of ['member', 'client'] as const)
+    for (const signaling of [['ws://127.0.0.1'], () => []])
+      expect(() => checkPlatform(role, { signaling })).not.toThrow()
+})
+
+test.each([
+  ['member', { signaling: { join: vi.fn(), send: vi.fn(), leave: vi.fn() } }],
+  ['client', {}],
+] as const)('a %s that can have neither route gets an error that names the remedy', (role, options) => {
+  expect(() => checkPlatform(role, options)).toThrow(
     expect.objectContaining({
       code: 'Unsupported',
       path: 'signaling',
-      message: expect.stringMatching(/no WebRTC.*Without `signaling`/),
+      message: expect.stringMatching(/no WebRTC.*signaling server/),
     }),
   )
   vi.stubGlobal('RTCPeerConnection', class {})
-  expect(() => checkPlatform('member', true)).not.toThrow()
+  expect(() => checkPlatform(role, options)).not.toThrow()
 })
 
-test('a page without a replica needs WebRTC in any case', () => {
-  expect(() => checkPlatform('client', false)).toThrow(/RTCPeerConnection/)
+test('the error for a page without IndexedDB names Lockdown Mode', () => {
+  vi.stubGlobal('indexedDB', undefined)
+  expect(() => checkPlatform('member')).toThrow(/indexedDB.*Lockdown Mode/)
 })

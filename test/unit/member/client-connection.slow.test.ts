@@ -23,7 +23,8 @@ function pair({ memberRelays = true } = {}) {
     sockets.push(new WebSocket(`ws://127.0.0.1:${server.address.port}`).on('error', () => undefined))
     return sockets.slice(-1)
   }
-  const withRelay = raceRelay({ links: true, roundTrip: 0, check: () => undefined, linkSockets })
+  const servers = { links: true, roundTrip: 0, check: () => undefined, linkSockets }
+  const withRelay = raceRelay({ servers, now: () => performance.now(), report: expect.unreachable })
   const direct = [0, 1].map(() => new Map<number, RTCDataChannel>())
   const webRtcEvents: ConnectionEvents[] = []
   const side = (i: number) => {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import { MemberConnections } from '../../../src/member/links/member-connections.ts'
-import type { ConnectionEvents, OpenConnection } from '../../../src/mesh/connection.ts'
+import { type ConnectionEvents, FAILED, type OpenConnection } from '../../../src/mesh/connection.ts'
 import type { WorkerEnds } from '../../../src/mesh/transfer-channels.ts'
 import type { Negotiation } from '../../../src/signaling/signal.ts'
 
@@ -17,7 +17,10 @@ function stage({ links = true, webRtc = true } = {}) {
     made.push({ events, close })
     return { signal: () => undefined, close }
   }
-  const connections = new MemberConnections(servers, webRtc ? openConnection : null, () => now)
+  const connections = new MemberConnections(
+    { servers, now: () => now, report: expect.unreachable },
+    webRtc ? openConnection : null,
+  )
   const attempt = (initiator: boolean) => {
     const signals: Negotiation[] = []
     const closed: [string, boolean | undefined][] = []
@@ -34,9 +37,12 @@ function stage({ links = true, webRtc = true } = {}) {
     const connection = connections.open(initiator, [], events, { peer: bob, attempt: number })
     return { connection, number, signals, closed, isWebRtc: () => made.length > before, ends: () => ends }
   }
-  const pass = (ms: number): void => {
+  const pass = (
+    ms: number,
+    dialBeside: () => void = () => expect.unreachable('these members allow no second connection'),
+  ): void => {
     now += ms
-    connections.ticked(() => expect.unreachable('these members allow no second connection'))
+    connections.ticked(dialBeside)
   }
   return { connections, attempt, made, pass, servers }
 }
@@ -77,8 +83,10 @@ test('a member that needs the server waits for it to return, but not forever', a
 test('an attempt does not time out if the other page has not answered yet, or if it is connected', () => {
   const { connections, attempt, pass } = stage()
   const silent = attempt(true)
-  pass(15_000)
-  expect(silent.closed).toEqual([])
+  const dialBeside = vi.fn()
+  pass(3000, dialBeside)
+  pass(12_000, dialBeside)
+  expect([silent.closed, dialBeside.mock.calls]).toEqual([[], [[bob]]])
   silent.connection.close()
   const open = attempt(true)
   open.connection.signal(answer)
@@ -92,15 +100,15 @@ test('if the server does not help either, WebRTC is tried again, and then its fa
   const fail = () => {
     const one = attempt(true)
     one.connection.signal(answer)
-    made.at(-1)?.events.onclose('Connection failed.')
+    made.at(-1)?.events.onclose(FAILED)
     return one.closed
   }
-  expect(fail()).toEqual([['Connection failed.', true]])
+  expect(fail()).toEqual([[FAILED, true]])
   // There is no socket, so this attempt fails at once.
   const byServer = attempt(true)
   await expect.poll(() => byServer.closed).toEqual([[expect.stringContaining('no signaling server'), true]])
-  expect(fail()).toEqual([['Connection failed.', false]])
-  expect(fail()).toEqual([['Connection failed.', true]])
+  expect(fail()).toEqual([[FAILED, false]])
+  expect(fail()).toEqual([[FAILED, true]])
   const again = attempt(true)
   await expect.poll(() => again.closed).toHaveLength(1)
   // Now there is no other way left, so it has as much time as the mesh gives it.
@@ -109,13 +117,13 @@ test('if the server does not help either, WebRTC is tried again, and then its fa
   pass(15_000)
   expect([late.isWebRtc(), late.closed]).toEqual([true, []])
   late.connection.close()
-  expect(fail()).toEqual([['Connection failed.', true]])
+  expect(fail()).toEqual([[FAILED, true]])
 })
 
 test('a process without WebRTC asks the other side to come through a server', async () => {
   const asked = stage({ webRtc: false }).attempt(false)
   asked.connection.signal({ type: 'offer', sdp: '' })
-  expect(asked.signals).toEqual([{ type: 'socket', sdp: '' }])
+  await expect.poll(() => asked.signals).toEqual([{ type: 'socket', sdp: 'a=parallel\r\n' }])
   await expect.poll(() => asked.closed).toEqual([[expect.any(String), true]])
 
   const { attempt } = stage()
@@ -133,8 +141,8 @@ test('without a relaying server, a failure is reported immediately, and timeouts
   one.connection.signal(answer)
   pass(15_000)
   expect(one.closed).toEqual([])
-  made[0]?.events.onclose('Connection failed.')
-  expect(one.closed).toEqual([['Connection failed.', false]])
+  made[0]?.events.onclose(FAILED)
+  expect(one.closed).toEqual([[FAILED, false]])
   expect(attempt(true).isWebRtc()).toBe(true)
   const none = stage({ links: false, webRtc: false })
   const [first, second] = [none.attempt(true), none.attempt(true)]

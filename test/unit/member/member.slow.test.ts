@@ -102,7 +102,7 @@ test('a notice reports that a broken connection is restored', async () => {
   await expect
     .poll(about, { timeout: 30_000 })
     .toEqual([
-      'LinkFailed: The connection to replica 2 ended: Connection failed.',
+      'LinkFailed: The connection to replica 2 ended: WebRTC failed (Connection failed.), and no signaling server here carries links',
       'Over: The connection to replica 2 is there again.',
     ])
 })

@@ -30,7 +30,7 @@ async function dialer() {
     return { signal: () => undefined, close: () => undefined }
   }
   const servers = { links: true, linkSockets: () => [], roundTrip: 0, check: () => void seen.checks++ }
-  const connections = new MemberConnections(servers, webRtc, () => now)
+  const connections = new MemberConnections({ servers, now: () => now, report: expect.unreachable }, webRtc)
   const ignore = async (): Promise<void> => undefined
   const mesh = new Mesh(
     {
@@ -88,9 +88,9 @@ async function dialer() {
   }
 }
 
-test('the relay joins the race after the head start, and leaves it when WebRTC finds a path', async () => {
-  const { pass, answer, running, at, seen } = await dialer()
-  pass(3000)
+test('the relay joins the race after the head start, and leaves it only when WebRTC has opened', async () => {
+  const { pass, answer, open, running, at, seen } = await dialer()
+  pass(2500)
   answer(0)
   pass(250)
   expect(running()).toEqual(['0 WebRTC'])
@@ -98,7 +98,27 @@ test('the relay joins the race after the head start, and leaves it when WebRTC f
   expect(running()).toEqual(['0 WebRTC', '1 relay'])
   at(0).events?.onroute?.('direct')
   pass(2000)
+  expect(running()).toEqual(['0 WebRTC', '1 relay'])
+  open(0)
   expect([running(), seen.notices]).toEqual([['0 WebRTC'], []])
+})
+
+test('a path only extends the head start', async () => {
+  const { pass, answer, running, at } = await dialer()
+  answer(0)
+  at(0).events?.onroute?.('direct')
+  pass(1250)
+  expect(running()).toEqual(['0 WebRTC'])
+  pass(250)
+  expect(running()).toEqual(['0 WebRTC', '1 relay'])
+})
+
+test('an unanswered offer gets a fallback, which does not delay the next offer if both were lost', async () => {
+  const { pass, call, running } = await dialer()
+  pass(4000)
+  expect(running()).toEqual(['0 WebRTC', '1 relay'])
+  call()
+  expect(running()).toEqual(['2 WebRTC'])
 })
 
 test('a relayed link retries WebRTC without a notice, and ends only when that has opened', async () => {
@@ -163,7 +183,7 @@ test('the link to a page that was frozen is kept', async () => {
   open(0)
   probed(0, null)
   pass(25_000)
-  expect(running()).toEqual(['0 WebRTC', '2 WebRTC'])
+  expect(running()).toEqual(['0 WebRTC', '3 WebRTC', '4 relay'])
   probed(0, 80)
   pass(25_000)
   expect([running(), seen.notices]).toEqual([['0 WebRTC'], []])

@@ -81,7 +81,10 @@ interface End {
 }
 
 /** Two ends that a server carries; `pass` sees, and may change, what one sends to the other. */
-function pair(pass: (data: Uint8Array<ArrayBuffer>) => Uint8Array<ArrayBuffer> = (data) => data): [End, End] {
+function pair(
+  pass: (data: Uint8Array<ArrayBuffer>) => Uint8Array<ArrayBuffer> = (data) => data,
+  isHeld = (): boolean => false,
+): [End, End] {
   const sockets = [0, 1].map(() => ({
     binaryType: 'blob',
     readyState: 0,
@@ -108,6 +111,7 @@ function pair(pass: (data: Uint8Array<ArrayBuffer>) => Uint8Array<ArrayBuffer> =
       sockets: [socket],
       ports: channels.map(({ port1 }) => port1),
       initiator: i === 0,
+      isHeld,
       onsignal: (step) => setTimeout(() => made[1 - i]?.link.signal(step)),
       onclose: (reason) => closed.push(reason),
     })
@@ -181,4 +185,23 @@ test('the replica learns why the other one has closed its end', async () => {
   await expect.poll(() => reasons, within).toEqual(['no files here'])
   a.link.close('the page leaves')
   await expect.poll(() => b.closed, within).toHaveLength(1)
+})
+
+test('a held link sends nothing, and loses nothing', async () => {
+  let isHeld = true
+  let asked = 0
+  const [a, b] = pair(
+    (data) => (isHeld ? expect.unreachable('a held link has sent a message') : data),
+    () => {
+      asked += 1
+      return isHeld
+    },
+  )
+  a.ends[0]?.send(utf8('hello'))
+  await expect.poll(() => asked, within).toBeGreaterThan(0)
+  await new Promise((resolve) => setTimeout(resolve, 200))
+  expect(b.received[0]).toEqual([])
+  isHeld = false
+  a.link.flush()
+  await expect.poll(() => b.received[0], within).toEqual([utf8('hello')])
 })

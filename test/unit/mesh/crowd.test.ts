@@ -21,18 +21,18 @@ test('a voter that is reloaded is dialled again, however many observers there ar
   const mesh = new Dialing(self, () => 0.5)
   const voters = [self, other]
   mesh.statusChanged({ stands: 'leads', voters, leader: self, parent: null, wantedBy: null, serving: true }, 0)
-  const dialled = mesh.announced(other, 1, false, 0, 'votes')
+  const dialled = mesh.announced(other, 1, 0, { stands: 'votes' })
   expect(dialled.map(({ kind }) => kind)).toEqual(['dial'])
   // Each observer announces itself every ten seconds.
   const crowd = (now: number) => {
-    for (let id = 1; id <= DIALING.peersMax + 50; id++) mesh.announced(id as ReplicaId, 1, false, now, 'observes')
+    for (let id = 1; id <= DIALING.peersMax + 50; id++) mesh.announced(id as ReplicaId, 1, now, { stands: 'observes' })
   }
   crowd(1000)
   mesh.gone(other, 1, 'bye')
   crowd(1500)
   const met = [2000, 12_000, 22_000].flatMap((now) => {
     crowd(now)
-    return mesh.announced(other, 2, true, now, 'votes')
+    return mesh.announced(other, 2, now, { stands: 'votes', wantsAnswer: true })
   })
   expect(met.map(({ kind }) => kind)).toContain('dial')
 })
@@ -51,7 +51,7 @@ test('a member with too many links reports that once per attempt, both to dialli
   const mesh = fullRelay()
   expect(mesh.stepArrived(id(9000), 1, 7, 0)).toEqual([{ kind: 'full', to: id(9000) }])
   expect(mesh.stepArrived(id(9000), 1, 7, 1)).toEqual([])
-  expect(mesh.announced(id(10), 1, false, 0, 'observes', true)).toEqual([{ kind: 'full', to: id(10) }])
+  expect(mesh.announced(id(10), 1, 0, { stands: 'observes', wantsDial: true })).toEqual([{ kind: 'full', to: id(10) }])
 })
 
 test('a refused observer tries the next relay immediately, and starts discovery when it knows no other', () => {
@@ -59,7 +59,7 @@ test('a refused observer tries the next relay immediately, and starts discovery 
   mesh.statusChanged(SEEKER, 0)
   mesh.ticked(0)
   const met = Array.from({ length: 12 }, (_, n) =>
-    mesh.announced(id(n + 1), 1, false, 0, n < 9 ? 'observes' : 'relays'),
+    mesh.announced(id(n + 1), 1, 0, { stands: n < 9 ? 'observes' : 'relays' }),
   )
   // As long as it knows one observer only, that may introduce it to others.
   expect(only(met.flat(), 'dial').map((order) => 'peer' in order && order.peer)).toEqual([1, 10, 11])
@@ -88,12 +88,12 @@ test('a member that knows only relays and members that wanted a link still takes
   const mesh = new Dialing(id(5000), () => 0.5)
   mesh.statusChanged({ ...SEEKER, leader: id(1), parent: id(1), serving: true }, 0)
   for (let n = 0; n < DIALING.peersMax; n++) {
-    if (n % 2 === 0) mesh.announced(id(100 + n), 1, false, 0, 'relays')
+    if (n % 2 === 0) mesh.announced(id(100 + n), 1, 0, { stands: 'relays' })
     else mesh.closed(id(6000 + n), 1, false, mesh.stepArrived(id(6000 + n), 1, 1, 0).length)
   }
   expect(mesh.stepArrived(id(9000), 1, 1, 10)).toEqual([{ kind: 'accept', peer: 9000, attempt: 1 }])
-  expect(only(mesh.announced(id(10), 1, false, 10, 'observes', true), 'dial')).toHaveLength(1)
+  expect(only(mesh.announced(id(10), 1, 10, { stands: 'observes', wantsDial: true }), 'dial')).toHaveLength(1)
   // One that only announces itself takes nobody's place.
-  expect(mesh.announced(id(11), 1, false, 10, 'relays')).toEqual([])
+  expect(mesh.announced(id(11), 1, 10, { stands: 'relays' })).toEqual([])
   expect(mesh.knows(id(11))).toBe(false)
 })

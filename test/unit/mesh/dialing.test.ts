@@ -16,19 +16,24 @@ const attemptOf = (orders: readonly MeshOrder[]): number => {
 
 describe('dialling', () => {
   it('is done by the member with the larger id, as soon as the other one announces itself', () => {
-    expect(new Dialing(HIGH, random).announced(LOW, 1, true, 0).map(({ kind }) => kind)).toEqual(['answer', 'dial'])
-    expect(new Dialing(LOW, random).announced(HIGH, 1, true, 0).map(({ kind }) => kind)).toEqual(['answer'])
-    expect(new Dialing(HIGH, random).announced(LOW, 1, false, 0).map(({ kind }) => kind)).toEqual(['dial'])
+    expect(new Dialing(HIGH, random).announced(LOW, 1, 0, { wantsAnswer: true }).map(({ kind }) => kind)).toEqual([
+      'answer',
+      'dial',
+    ])
+    expect(new Dialing(LOW, random).announced(HIGH, 1, 0, { wantsAnswer: true }).map(({ kind }) => kind)).toEqual([
+      'answer',
+    ])
+    expect(new Dialing(HIGH, random).announced(LOW, 1, 0).map(({ kind }) => kind)).toEqual(['dial'])
   })
 
   it('does not answer its own announcement', () => {
-    expect(new Dialing(HIGH, random).announced(HIGH, 1, true, 0)).toEqual([])
+    expect(new Dialing(HIGH, random).announced(HIGH, 1, 0, { wantsAnswer: true })).toEqual([])
   })
 
   it('ignores signals of an earlier incarnation', () => {
     const mesh = new Dialing(HIGH, random)
-    const attempt = attemptOf(mesh.announced(LOW, 7, false, 0))
-    expect(mesh.announced(LOW, 6, true, 1)).toEqual([])
+    const attempt = attemptOf(mesh.announced(LOW, 7, 0))
+    expect(mesh.announced(LOW, 6, 1, { wantsAnswer: true })).toEqual([])
     expect(mesh.current(LOW, attempt)).toBe(true)
     const low = new Dialing(LOW, random)
     const taken = attemptOf(low.stepArrived(HIGH, 7, 3, 0))
@@ -40,11 +45,11 @@ describe('dialling', () => {
   it('redials an unanswered attempt when signaling is restored, or when the other member asks for it', () => {
     const signs = [
       (mesh: Dialing, now: number) => mesh.reached(now),
-      (mesh: Dialing, now: number) => mesh.announced(LOW, 1, false, now, null, true),
+      (mesh: Dialing, now: number) => mesh.announced(LOW, 1, now, { wantsDial: true }),
     ]
     for (const sign of signs) {
       const mesh = new Dialing(HIGH, random)
-      mesh.announced(LOW, 1, false, 0)
+      mesh.announced(LOW, 1, 0)
       expect(dialled(sign(mesh, 1000))).toEqual([])
       const attempt = attemptOf(sign(mesh, 4000))
       mesh.stepArrived(LOW, 1, attempt, 4100)
@@ -54,17 +59,17 @@ describe('dialling', () => {
 
   it('dials once, however often the other one announces itself', () => {
     const mesh = new Dialing(HIGH, random)
-    const attempt = attemptOf(mesh.announced(LOW, 1, false, 0))
-    expect(dialled([...mesh.announced(LOW, 1, false, 1), ...mesh.ticked(2)])).toEqual([])
+    const attempt = attemptOf(mesh.announced(LOW, 1, 0))
+    expect(dialled([...mesh.announced(LOW, 1, 1), ...mesh.ticked(2)])).toEqual([])
     mesh.opened(LOW, attempt, 3)
-    expect(mesh.announced(LOW, 1, true, 4)).toEqual([])
+    expect(mesh.announced(LOW, 1, 4, { wantsAnswer: true })).toEqual([])
     expect(mesh.connecting()).toEqual([])
   })
 
   it('ignores new members beyond the limit', () => {
     const mesh = new Dialing(HIGH, random)
-    for (let id = 100; id < 100 + DIALING.peersMax; id++) mesh.announced(id as ReplicaId, 1, false, 0)
-    expect(mesh.announced(LOW, 1, true, 0)).toEqual([])
+    for (let id = 100; id < 100 + DIALING.peersMax; id++) mesh.announced(id as ReplicaId, 1, 0)
+    expect(mesh.announced(LOW, 1, 0, { wantsAnswer: true })).toEqual([])
   })
 })
 
@@ -88,14 +93,14 @@ describe('attempts', () => {
 
   it('of the member with the smaller id are never accepted', () => {
     const mesh = new Dialing(HIGH, random)
-    const mine = attemptOf(mesh.announced(LOW, 1, false, 0))
+    const mine = attemptOf(mesh.announced(LOW, 1, 0))
     expect(mesh.stepArrived(LOW, 1, mine + 1, 0)).toEqual([])
     expect(mesh.current(LOW, mine)).toBe(true)
   })
 
   it('that do not connect in time are closed, and tried again after a pause', () => {
     const mesh = new Dialing(HIGH, random)
-    const first = attemptOf(mesh.announced(LOW, 1, false, 0))
+    const first = attemptOf(mesh.announced(LOW, 1, 0))
     const late = mesh.ticked(DIALING.connectWithin)
     expect(late).toContainEqual({ kind: 'close', peer: LOW, attempt: first, reason: 'not connected in time' })
     expect(dialled(late)).toEqual([])
@@ -108,12 +113,12 @@ describe('after a failure', () => {
   it('backs off longer each time, up to a limit', () => {
     const mesh = new Dialing(HIGH, random)
     let now = 0
-    let attempt = attemptOf(mesh.announced(LOW, 1, false, now))
+    let attempt = attemptOf(mesh.announced(LOW, 1, now))
     const pauses: number[] = []
     for (let i = 0; i < 10; i++) {
       const failedAt = now
       mesh.closed(LOW, attempt, false, now)
-      mesh.announced(LOW, 1, false, now)
+      mesh.announced(LOW, 1, now)
       let orders: MeshOrder[] = []
       while (dialled(orders).length === 0) {
         now += 10
@@ -131,7 +136,7 @@ describe('after a failure', () => {
   it('waits for a random time between half of the pause and all of it', () => {
     const pauseBy = (draw: number): number => {
       const mesh = new Dialing(HIGH, () => draw)
-      mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, false, 0)), true, 0)
+      mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, 0)), true, 0)
       let now = 0
       while (dialled(mesh.ticked(now)).length === 0) now += 50
       return now
@@ -145,7 +150,7 @@ describe('after a failure', () => {
 
   it('resets the backoff after a link that stayed open', () => {
     const mesh = new Dialing(HIGH, random)
-    let attempt = attemptOf(mesh.announced(LOW, 1, false, 0))
+    let attempt = attemptOf(mesh.announced(LOW, 1, 0))
     for (let i = 0; i < 5; i++) {
       mesh.closed(LOW, attempt, false, i * 5000)
       attempt = attemptOf(mesh.ticked((i + 1) * 5000))
@@ -157,7 +162,7 @@ describe('after a failure', () => {
 
   it('uses the maximum backoff after a refusal', () => {
     const mesh = new Dialing(HIGH, random)
-    mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, false, 0)), true, 0)
+    mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, 0)), true, 0)
     expect(dialled(mesh.ticked(DIALING.backoffMax / 2 - 1))).toEqual([])
     expect(dialled(mesh.ticked(DIALING.backoffMax))).toHaveLength(1)
   })
@@ -168,23 +173,27 @@ describe('a member that is gone', () => {
     const mesh = new Dialing(HIGH, random)
     mesh.gone(LOW, 3, 'bye')
     mesh.gone(LOW, 1, 'its worker is gone')
-    expect(mesh.announced(LOW, 3, false, 1)).toEqual([])
+    expect(mesh.announced(LOW, 3, 1)).toEqual([])
   })
 
   it('is disconnected, and ignored in that incarnation', () => {
     const mesh = new Dialing(HIGH, random)
-    const attempt = attemptOf(mesh.announced(LOW, 3, false, 0))
+    const attempt = attemptOf(mesh.announced(LOW, 3, 0))
     expect(mesh.gone(LOW, 3, 'bye')).toEqual([{ kind: 'close', peer: LOW, attempt, reason: 'bye' }])
     expect(
-      dialled([...mesh.ticked(60_000), ...mesh.announced(LOW, 3, false, 60_000), ...mesh.announced(LOW, 2, true, 0)]),
+      dialled([
+        ...mesh.ticked(60_000),
+        ...mesh.announced(LOW, 3, 60_000),
+        ...mesh.announced(LOW, 2, 0, { wantsAnswer: true }),
+      ]),
     ).toEqual([])
-    expect(dialled(mesh.announced(LOW, 4, false, 60_001))).toHaveLength(1)
+    expect(dialled(mesh.announced(LOW, 4, 60_001))).toHaveLength(1)
   })
 
   it('does not end its next incarnation', () => {
     const mesh = new Dialing(HIGH, random)
-    mesh.announced(LOW, 3, false, 0)
-    const orders = mesh.announced(LOW, 4, false, 1)
+    mesh.announced(LOW, 3, 0)
+    const orders = mesh.announced(LOW, 4, 1)
     expect(orders.map(({ kind }) => kind)).toEqual(['close', 'dial'])
     expect(mesh.gone(LOW, 3, 'late bye')).toEqual([])
     expect(mesh.connecting()).toEqual([LOW])
@@ -192,7 +201,7 @@ describe('a member that is gone', () => {
 
   it('is forgotten when it was silent for long', () => {
     const mesh = new Dialing(HIGH, random)
-    const attempt = attemptOf(mesh.announced(LOW, 1, false, 0))
+    const attempt = attemptOf(mesh.announced(LOW, 1, 0))
     mesh.closed(LOW, attempt, false, 1)
     expect(dialled(mesh.ticked(DIALING.forgetAfter))).toEqual([])
     expect(mesh.connecting()).toEqual([])
@@ -212,7 +221,7 @@ it('announces itself rarely as an observer that is served, if many members are k
   const status = { stands: 'observes', voters: [LOW], leader: LOW, parent: 99 as ReplicaId, wantedBy: null } as const
   let now = 0
   const meet = (count: number): void => {
-    for (let id = 100; id < 100 + count; id++) mesh.announced(id as ReplicaId, 1, false, now, 'observes')
+    for (let id = 100; id < 100 + count; id++) mesh.announced(id as ReplicaId, 1, now, { stands: 'observes' })
   }
   /** How many announcements there are in ten minutes. */
   const told = (count: number): number => {
@@ -232,13 +241,13 @@ it('announces itself rarely as an observer that is served, if many members are k
 
 it('dials immediately when signaling is restored', () => {
   const mesh = new Dialing(HIGH, random)
-  mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, false, 0)), true, 0)
+  mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, 0)), true, 0)
   expect(dialled(mesh.ticked(1000))).toEqual([])
   expect(mesh.reached(2000).map(({ kind }) => kind)).toEqual(['announce', 'dial'])
   const low = new Dialing(LOW, random)
   low.statusChanged({ stands: 'observes', voters: [], leader: null, parent: null, wantedBy: null, serving: false }, 0)
   const asks = (orders: readonly MeshOrder[]) => orders.some(({ kind }) => kind === 'askToDial')
-  expect(asks(low.announced(HIGH, 1, false, 0, 'votes'))).toBe(true)
+  expect(asks(low.announced(HIGH, 1, 0, { stands: 'votes' }))).toBe(true)
   expect([asks(low.ticked(250)), asks(low.reached(500))]).toEqual([false, true])
 })
 
@@ -276,7 +285,7 @@ it('connects every two members by one attempt, whatever signals are lost, late o
           const mesh = meshes.get(signal.to)
           if (signal.at > now) wire.push(signal)
           else if (signal.attempt === null)
-            carryOut(signal.to, mesh?.announced(signal.from, 1, signal.asked, now) ?? [], now)
+            carryOut(signal.to, mesh?.announced(signal.from, 1, now, { wantsAnswer: signal.asked }) ?? [], now)
           else {
             carryOut(signal.to, mesh?.stepArrived(signal.from, 1, signal.attempt, now) ?? [], now)
             if (
@@ -303,6 +312,6 @@ it('an announcement is routine only if it is a repeated one of a member that is 
   mesh.statusChanged({ ...status, serving: false }, 13_000)
   expect(announced(2)).toEqual([{ kind: 'announce' }])
   mesh.statusChanged(status, 26_000)
-  mesh.announced(LOW, 1, false, 26_000, 'votes')
+  mesh.announced(LOW, 1, 26_000, { stands: 'votes' })
   expect(announced(3)).toEqual([{ kind: 'announce' }])
 })

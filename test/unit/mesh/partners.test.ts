@@ -99,9 +99,9 @@ describe('dialling by role', () => {
   const kinds = (orders: readonly MeshOrder[]) => orders.map(({ kind }) => kind)
 
   it('an observer dials the smaller voter, and asks the larger one to dial until it does', () => {
-    expect(kinds(observer().announced(LOW, 1, false, 0, 'leads'))).toEqual(['dial'])
+    expect(kinds(observer().announced(LOW, 1, 0, { stands: 'leads' }))).toEqual(['dial'])
     const mesh = observer()
-    expect(mesh.announced(HIGH, 1, false, 0, 'leads')).toEqual([{ kind: 'askToDial', to: HIGH }])
+    expect(mesh.announced(HIGH, 1, 0, { stands: 'leads' })).toEqual([{ kind: 'askToDial', to: HIGH }])
     expect(kinds(mesh.ticked(250))).not.toContain('askToDial')
     expect(kinds(mesh.ticked(DIALING.askEvery))).toContain('askToDial')
     mesh.stepArrived(HIGH, 1, 7, DIALING.askEvery)
@@ -110,7 +110,7 @@ describe('dialling by role', () => {
 
   it('a member that becomes an observer immediately asks the larger voter to dial, which cannot know the need', () => {
     const mesh = new Dialing(SELF, () => 0.5)
-    expect(kinds(mesh.announced(HIGH, 1, false, 0, 'leads'))).not.toContain('askToDial')
+    expect(kinds(mesh.announced(HIGH, 1, 0, { stands: 'leads' }))).not.toContain('askToDial')
     mesh.statusChanged(me(), 10)
     expect(kinds(mesh.ticked(10))).toContain('askToDial')
   })
@@ -118,23 +118,25 @@ describe('dialling by role', () => {
   it('a voter dials an observer only if that asks for it', () => {
     const mesh = new Dialing(SELF, () => 0.5)
     mesh.statusChanged(me({ stands: 'votes', voters: [SELF] }), 0)
-    expect(kinds(mesh.announced(LOW, 1, true, 0, 'observes'))).toEqual(['answer'])
-    expect(kinds(mesh.announced(LOW, 1, false, 1, 'observes', true))).toEqual(['dial'])
+    expect(kinds(mesh.announced(LOW, 1, 0, { stands: 'observes', wantsAnswer: true }))).toEqual(['answer'])
+    expect(kinds(mesh.announced(LOW, 1, 1, { stands: 'observes', wantsDial: true }))).toEqual(['dial'])
     expect(mesh.connecting(2)).toEqual([LOW])
   })
 
   it('observers do not connect to each other, and rarely answer each other', () => {
     const mesh = observer()
-    mesh.announced(LOW, 1, false, 0, 'leads')
-    expect(kinds(mesh.announced(HIGH, 1, true, 0, 'observes'))).toEqual(['answer'])
-    expect(mesh.announced(HIGH, 1, true, 10_000, 'observes')).toEqual([])
-    expect(kinds(mesh.announced(HIGH, 1, true, DIALING.answerEvery, 'observes'))).toEqual(['answer'])
+    mesh.announced(LOW, 1, 0, { stands: 'leads' })
+    expect(kinds(mesh.announced(HIGH, 1, 0, { stands: 'observes', wantsAnswer: true }))).toEqual(['answer'])
+    expect(mesh.announced(HIGH, 1, 10_000, { stands: 'observes', wantsAnswer: true })).toEqual([])
+    expect(kinds(mesh.announced(HIGH, 1, DIALING.answerEvery, { stands: 'observes', wantsAnswer: true }))).toEqual([
+      'answer',
+    ])
   })
 
   it('an observer with room for others announces itself as a relay, and keeps links that other observers wanted', () => {
     const mesh = observer()
     const attempts = [LOW, id(11), id(12)].map((one, i) => {
-      const [dial] = mesh.announced(one, 1, false, 0, i === 2 ? 'observes' : 'votes', true)
+      const [dial] = mesh.announced(one, 1, 0, { stands: i === 2 ? 'observes' : 'votes', wantsDial: true })
       if (dial?.kind !== 'dial') throw new Error('it does not dial')
       mesh.opened(one, dial.attempt, 100)
       return dial.attempt
@@ -149,8 +151,8 @@ describe('dialling by role', () => {
 
   it('a relay keeps the link that a larger observer dialled, also after its signaling server was away', () => {
     const mesh = observer()
-    mesh.announced(LOW, 1, false, 0, 'leads')
-    mesh.announced(HIGH, 1, false, 0, 'observes')
+    mesh.announced(LOW, 1, 0, { stands: 'leads' })
+    mesh.announced(HIGH, 1, 0, { stands: 'observes' })
     mesh.stepArrived(HIGH, 1, 7, 100)
     mesh.opened(HIGH, 7, 200)
     mesh.statusChanged(me({ serving: true, leader: LOW, parent: LOW, relays: true }), 300)
@@ -162,31 +164,31 @@ describe('dialling by role', () => {
   it('only some observers with spare capacity announce it immediately, and full ones rarely answer a newcomer', () => {
     const mesh = new Dialing(SELF, () => 0.5)
     mesh.statusChanged(me(), 0)
-    for (let n = 0; n < 4 * DIALING.knownEnough; n++) mesh.announced(id(1000 + n), 1, false, 0, 'relays')
+    for (let n = 0; n < 4 * DIALING.knownEnough; n++) mesh.announced(id(1000 + n), 1, 0, { stands: 'relays' })
     mesh.ticked(0)
     const settled = { serving: true, leader: LOW, parent: LOW }
     mesh.statusChanged(me(settled), 100)
-    expect(kinds(mesh.announced(id(5000), 1, true, 100, 'observes'))).not.toContain('answer')
+    expect(kinds(mesh.announced(id(5000), 1, 100, { stands: 'observes', wantsAnswer: true }))).not.toContain('answer')
     mesh.statusChanged(me({ ...settled, relays: true }), 200)
     expect(mesh.role).toBe('relays')
     expect(kinds(mesh.ticked(200))).not.toContain('announce')
-    expect(kinds(mesh.announced(id(5001), 1, true, 200, 'observes'))).toContain('answer')
+    expect(kinds(mesh.announced(id(5001), 1, 200, { stands: 'observes', wantsAnswer: true }))).toContain('answer')
   })
 
   it('a member whose peer list is full still answers a newcomer', () => {
     const mesh = new Dialing(SELF, () => 0.5)
     mesh.statusChanged(me({ stands: 'leads', voters: [SELF] }), 0)
-    for (let n = 0; n < DIALING.peersMax; n++) mesh.announced(id(1000 + n), 1, false, 0, 'observes')
-    expect(kinds(mesh.announced(id(5000), 1, true, 0, 'observes'))).toContain('answer')
+    for (let n = 0; n < DIALING.peersMax; n++) mesh.announced(id(1000 + n), 1, 0, { stands: 'observes' })
+    expect(kinds(mesh.announced(id(5000), 1, 0, { stands: 'observes', wantsAnswer: true }))).toContain('answer')
   })
 
   it('a member whose peer list is full still learns of voters, relays and members that need it', () => {
     const mesh = observer()
-    for (let n = 0; n < DIALING.peersMax; n++) mesh.announced(id(1000 + n), 1, false, 0, 'observes')
-    mesh.announced(id(1), 1, false, 0, 'observes')
+    for (let n = 0; n < DIALING.peersMax; n++) mesh.announced(id(1000 + n), 1, 0, { stands: 'observes' })
+    mesh.announced(id(1), 1, 0, { stands: 'observes' })
     expect(mesh.knows(id(1))).toBe(false)
-    mesh.announced(id(1), 1, false, 0, 'relays')
-    mesh.announced(id(2), 1, false, 0, 'observes', true)
+    mesh.announced(id(1), 1, 0, { stands: 'relays' })
+    mesh.announced(id(2), 1, 0, { stands: 'observes', wantsDial: true })
     expect(kinds(mesh.stepArrived(id(5000), 1, 7, 0))).toEqual(['accept'])
     expect([1, 2, 5000].map((one) => mesh.knows(id(one)))).toEqual([true, true, true])
   })
@@ -194,7 +196,7 @@ describe('dialling by role', () => {
   it('an observer closes links that it does not need when it has served for a while', () => {
     const mesh = observer()
     const attempts = new Map<ReplicaId, number>()
-    for (const order of [LOW, id(11), id(12)].flatMap((one) => mesh.announced(one, 1, false, 5000, 'votes')))
+    for (const order of [LOW, id(11), id(12)].flatMap((one) => mesh.announced(one, 1, 5000, { stands: 'votes' })))
       if (order.kind === 'dial') attempts.set(order.peer, order.attempt)
     expect([...attempts.keys()]).toEqual([LOW, id(11), id(12)])
     for (const [one, attempt] of attempts) mesh.opened(one, attempt, 5100)
@@ -209,7 +211,7 @@ describe('dialling by role', () => {
     const mesh = new Dialing(id(5000), () => 0.5)
     mesh.statusChanged(me({ stands: 'votes', voters: [id(5000)] }), 0)
     const dials = (from: number, stands: Standing) =>
-      mesh.announced(id(from), 1, false, 0, stands, true).filter(({ kind }) => kind === 'dial').length
+      mesh.announced(id(from), 1, 0, { stands, wantsDial: true }).filter(({ kind }) => kind === 'dial').length
     for (let n = 0; n < DIALING.linksMax; n++) expect(dials(100 + n, 'observes')).toBe(1)
     expect(dials(1000, 'observes')).toBe(0)
     expect(dials(1001, 'votes')).toBe(1)

@@ -28,11 +28,22 @@ async function connector() {
     openConnection: () => ({ signal: () => undefined, close: () => void closed++ }),
     after: (ms, then) => clock.after(ms, then),
     random: () => 0,
+    withRelay: (webRtc) => webRtc,
   })
   await made.join()
   const answer = (kind: 'here' | 'full', from: number): void =>
     hear({ kind, ensemble, from: from as ReplicaId, incarnation: 1, to: self })
-  return { made, clock, answer, closed: () => closed }
+  const negotiate = (from: number): void =>
+    hear({
+      kind: 'signal',
+      ensemble,
+      from: from as ReplicaId,
+      incarnation: 1,
+      to: self,
+      attempt: 1,
+      data: { type: 'socket', sdp: '' },
+    })
+  return { made, clock, answer, negotiate, closed: () => closed }
 }
 
 const codeOf = (promise: Promise<unknown>): Promise<unknown> =>
@@ -77,4 +88,27 @@ test('connecting fails immediately if another client takes the slot meanwhile', 
   answer('full', 2)
   expect(await code).toBe('no connection')
   expect([made.member, closed()]).toEqual([null, 1])
+})
+
+test.each([
+  ['stays silent', 5000],
+  ['negotiates', 20_000],
+])('a member that %s is given up after %i ms', async (what, ms) => {
+  const { made, clock, answer, negotiate } = await connector()
+  const code = codeOf(made.connect())
+  answer('here', 2)
+  await clock.advance(150)
+  if (what === 'negotiates') negotiate(2)
+  await clock.advance(ms - 1)
+  expect(made.member).toBe(2)
+  await clock.advance(1)
+  expect([await code, made.member]).toEqual(['no connection', null])
+})
+
+test('a page that closes during the search dials nobody', async () => {
+  const { made, answer } = await connector()
+  const code = codeOf(made.connect())
+  answer('here', 2)
+  made.close()
+  expect([await code, made.member]).toEqual(['no connection', null])
 })

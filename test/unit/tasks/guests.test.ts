@@ -27,15 +27,15 @@ type Run = Extract<ToGuest, { readonly kind: 'run' }>
 /** A page that serves one link. Guests reach it over pipes in memory. */
 async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQueue<AnyTasks>['serveGuests']>[0] = {}) {
   const tab = await tabs.browser.tab()
-  const listeners = new Map<string, (pipe: FramePipe) => void>()
+  const listeners = new Map<string, Parameters<GuestNetwork['listen']>[1]>()
   const network: GuestNetwork = { ensemble: 'e', listen: ({ id }, accept) => void listeners.set(id, accept) }
   const context = { ...tab, files: tab.host, guestNetwork: async () => network }
   const queue = new TaskQueue<AnyTasks>(context, 'q')
   const link = await tabs.until(createLink(context, { queue: 'q', tasks: ['double'], ...terms }, 'e'))
   await tabs.until(queue.serveGuests(options))
-  const connect = (): FramePipe => {
+  const connect = (returned?: Promise<void>): FramePipe => {
     const [near, far] = memoryPipe()
-    listeners.get(link.id)?.(far)
+    listeners.get(link.id)?.(far, returned)
     return near
   }
   const guest = (handlers: Handlers, slots = 1): GuestRunner =>
@@ -46,9 +46,10 @@ async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQu
   /** A guest that offers a slot, and does anything with its first task. Resolves with the goodbye. */
   const rogue = (
     act: (run: Run, channel: GuestChannel<ToGuest, FromGuest>, pipe: FramePipe) => void,
+    returned?: Promise<void>,
   ): Promise<string> =>
     new Promise((resolve) => {
-      const pipe = connect()
+      const pipe = connect(returned)
       const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel<ToGuest, FromGuest>(pipe, tab.clock, {
         announced: () => undefined,
         received: (message) =>
@@ -201,3 +202,20 @@ test.each(['revoked', 'expired'])(
     expect(await tabs.until(task.result())).toBe(8)
   },
 )
+
+test.each([
+  ['return', 'a guest'],
+  ['stay away', 'the member'],
+])('after three guests whose connections close, and whose pages %s, %s runs the task', async (pages, runner) => {
+  const { tab, queue, guest, rogue } = await serve()
+  const task = await tabs.until(queue.add('double', 4, { retry: 0, timeout: 2000 }))
+  for (let cut = 0; cut < 3; cut++) {
+    const returned = pages === 'return' ? new Promise<void>((resolve) => void tab.clock.after(3000, resolve)) : never()
+    void rogue((_, __, pipe) => pipe.close(), returned)
+    await tabs.pass(10_000)
+  }
+  guest({ double: () => 'a guest' })
+  await tabs.pass(2000)
+  await tabs.until(queue.worker({ double: () => 'the member' }))
+  expect(await tabs.until(task.result())).toBe(runner)
+})
