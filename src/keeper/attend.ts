@@ -4,7 +4,8 @@ import { endWhenForgotten } from './admin/signed-out.ts'
 import { keeperEvent } from './events.ts'
 import type { Keeper } from './keeper.ts'
 import { backgroundChunk } from './lazy.ts'
-import { loadAhead } from './load-ahead.ts'
+import { loadAhead, whenOnline } from './load-ahead.ts'
+import { loadRest } from './load-rest.ts'
 import { type CheckedOptions, FEATURES } from './options.ts'
 import { keepStorage } from './tab/persistence.ts'
 
@@ -32,7 +33,10 @@ export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: st
 function loadAllAhead(options: CheckedOptions): void {
   loadAhead(['admin'], options)
   if (!('document' in globalThis)) return
-  const load = (): void => loadAhead(FEATURES, options)
+  const load = (): void => {
+    loadAhead(FEATURES, options)
+    whenOnline(() => loadRest(options))
+  }
   // Safari has no requestIdleCallback.
   if (typeof requestIdleCallback === 'function') requestIdleCallback(load, { timeout: IDLE_MAX })
   else setTimeout(load, IDLE_MAX)

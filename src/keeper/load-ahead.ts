@@ -19,10 +19,13 @@ const LOADERS: Readonly<Record<Feature, (options: KeeperOpenOptions) => Promise<
  * Failures are ignored here: the first use retries, and reports its own failure.
  */
 export function loadAhead(features: readonly Feature[], options: KeeperOpenOptions): void {
-  const load = (): void => {
+  whenOnline(() => {
     for (const feature of features) LOADERS[feature](options).catch(swallow())
-  }
-  // Wait until the page is online, because some browsers never retry a failed import.
+  })
+}
+
+/** Waits until the page is online, because some browsers never retry a failed import. */
+export function whenOnline(load: () => void): void {
   if (globalThis.navigator?.onLine === false) addEventListener('online', load, { once: true })
   else load()
 }

@@ -46,15 +46,12 @@ test('what `preload` names is loaded while `open` still waits for its worker', a
   await expect.poll(() => loadedChunks(page), { timeout: 20_000 }).toEqual(['queue-chunk'])
 })
 
-test('by default, schedules and invitations work offline, and neither WebRTC nor a dispatcher is loaded', async ({
-  tabs,
-  context,
-}) => {
+test('by default, schedules and invitations work offline, and no dispatcher is loaded', async ({ tabs, context }) => {
   const [page] = (await tabs(1)) as [Page]
   await open(page, 'train')
   await expect
     .poll(() => loadedChunks(page), { timeout: 20_000 })
-    .toEqual(['background-chunk', 'channels-chunk', 'queue-chunk', 'schedule-times'])
+    .toEqual(['background-chunk', 'channels-chunk', 'queue-chunk', 'rtc-connection', 'schedule-times'])
   await context.setOffline(true)
   expect(await scheduleAndInvite(page)).toEqual([1, 'string'])
 })

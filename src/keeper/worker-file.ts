@@ -1,0 +1,45 @@
+// The file of the replica's worker, and the copy of it that outlives a deployment.
+
+export type MakeWorker = () => Worker
+
+// Keep `new Worker(new URL(…))` on one line, so that every bundler detects the worker.
+export const fromFile = (): Worker =>
+  new Worker(new URL('../../workers/replica.js', import.meta.url), { type: 'module' })
+
+export const workerFile: {
+  /** True once a worker has started from the file. */
+  isInUse: boolean
+  /** Creates the worker from a copy in memory. Null until `keepWorkerScript` has one. */
+  fromCopy: MakeWorker | null
+} = { isInUse: false, fromCopy: null }
+
+/**
+ * Keeps a copy of the worker's file, usually from the HTTP cache. The worker restarts after the
+ * back/forward cache, closed storage or a new secret, and a deployment may have removed the file.
+ */
+export async function keepWorkerScript(): Promise<void> {
+  if (!workerFile.isInUse || workerFile.fromCopy !== null) return
+  const [url, options] = argumentsOfWorker()
+  // A running request would keep the page out of the back/forward cache.
+  const left = new AbortController()
+  addEventListener('pagehide', () => left.abort(), { once: true })
+  const script = await (await fetch(url, { cache: 'force-cache', signal: left.signal })).blob()
+  // Many hosts answer a path that is gone with the application's first page.
+  if (!script.type.includes('javascript')) return
+  const copy = URL.createObjectURL(script)
+  workerFile.fromCopy = () => new Worker(copy, options)
+}
+
+/**
+ * Returns what `fromFile` passes to `new Worker`, without starting one. Bundlers put the file's
+ * real URL only into that expression.
+ */
+function argumentsOfWorker(): ConstructorParameters<typeof Worker> {
+  const own = globalThis.Worker
+  globalThis.Worker = new Proxy(own, { construct: (_, given) => given })
+  try {
+    return fromFile() as unknown as ConstructorParameters<typeof Worker>
+  } finally {
+    globalThis.Worker = own
+  }
+}
