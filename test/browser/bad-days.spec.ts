@@ -168,7 +168,12 @@ test('a slow worker script delays open, and the page is told what it waits for',
   })
   const notices = await page.evaluate(async () => {
     const said: string[] = []
-    const keeper = await window.tabkeeper.Keeper.open({ ensemble: 'slow', onNotice: (one) => said.push(one.message) })
+    // The default `preload` would request the script once more, to keep a copy.
+    const keeper = await window.tabkeeper.Keeper.open({
+      ensemble: 'slow',
+      preload: [],
+      onNotice: (one) => said.push(one.message),
+    })
     await keeper.close()
     return said
   })

@@ -1,5 +1,7 @@
 // Diagnoses why a page cannot reach a server or other browsers, for the messages of notices.
+
 import { swallow } from '../../base/debug.ts'
+import { hasWebRtc, NO_WEBRTC } from '../../mesh/connection.ts'
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { wait } from '../page/clock.ts'
@@ -49,7 +51,7 @@ export function failedStep(servers: SignalServers | null, { connecting, transfer
   if (servers === null || unreachable !== null) return unreachable
   // The keys of `transferred` are the linked peers, so this page has no link yet.
   return transferred.size === 0 && connecting.length > 0
-    ? 'a member has answered, but no connection to it has opened yet: a firewall may block UDP.'
+    ? `a member has answered, but no connection to it has opened yet: ${hasWebRtc() ? 'a firewall may block UDP' : NO_WEBRTC}.`
     : null
 }
 

@@ -259,7 +259,8 @@ export class MemberConnections {
     // Records a failure unless the attempt ran beside another, and returns true if it is no news.
     const isExtra = this.#othersOf(dial).length > 0
     const failed = (): boolean => isExtra || this.#serverFailed(dial.peer)
-    if (!this.#servers.links) return refuse(NO_RELAY, events, failed())
+    if (!this.#servers.links)
+      return refuse(this.#webRtc === null ? `${NO_WEBRTC}, and ${NO_RELAY}` : NO_RELAY, events, failed())
     const { ends, ports } = portsOfLink()
     events.onchannels(ends)
     events.onroute?.('relayed')
