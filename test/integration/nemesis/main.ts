@@ -1,7 +1,7 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
 // [--only FAULT,…] [--mutant NAME] [--workload tree|jobs] [--engine webkit|firefox]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { serve } from '../../browser/serve.ts'
 import { MUTANTS } from '../../simulation/mutants.ts'
@@ -55,12 +55,16 @@ if (values.mutant !== undefined && mutant === undefined)
 const site = await serve(undefined, mutant)
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
-  const { violations, summary, trace } = hasJobs
-    ? await runJobs(new Pool(site.origin, engine ? { engine } : { server: HOSTS[store]() }), seed, seconds, names)
-    : await run(new Cluster(site.origin, HOSTS[store]()), seed, seconds, names)
-  const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
   const file = `out/nemesis-${values.workload}-${values.engine ?? store}-${seed}.log`
   mkdirSync('out', { recursive: true })
+  writeFileSync(file, '')
+  const pool = hasJobs ? new Pool(site.origin, engine ? { engine } : { server: HOSTS[store]() }) : null
+  // A run that hangs and is killed leaves its log too.
+  if (pool) pool.ontrace = (line) => appendFileSync(file, `${line}\n`)
+  const { violations, summary, trace } = pool
+    ? await runJobs(pool, seed, seconds, names)
+    : await run(new Cluster(site.origin, HOSTS[store]()), seed, seconds, names)
+  const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
   writeFileSync(file, `${trace.join('\n')}\n`)
   console.log(`seed ${seed} ${broken.length === 0 ? 'passed' : `FAILED, see ${file}`}: ${summary}`)
   for (const [promise, found] of broken) console.log(`  not true: ${promise} (${found.length}), such as: ${found[0]}`)

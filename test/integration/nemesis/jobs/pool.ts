@@ -41,6 +41,8 @@ export class Pool {
   /** The calls that have failed on a healthy page. */
   readonly failures: string[] = []
   readonly trace: string[] = []
+  /** Is called with each new line of `trace`. */
+  ontrace: (line: string) => void = () => undefined
   readonly #began = performance.now()
   #link = ''
   #opened = 0
@@ -71,6 +73,7 @@ export class Pool {
 
   log(line: string): void {
     this.trace.push(`${((performance.now() - this.#began) / 1000).toFixed(1).padStart(6)} ${line}`)
+    this.ontrace(this.trace.at(-1) as string)
   }
 
   async admitGuest(guest: Device, link: string): Promise<void> {

@@ -84,7 +84,8 @@ class JobsRun {
       tab.isReady && Boolean(await within(PATIENCE_MS, pool.call(tab, 'probe')))
     for (let turn = 0; ; turn++) {
       for (const tab of device.tabs)
-        if (!(await until(PATIENCE_MS, () => writes(tab)))) pool.failures.push(`${tab.name} does not recover`)
+        if (!(await until(PATIENCE_MS, async () => pool.failures.length > 0 || writes(tab))))
+          pool.failures.push(`${tab.name} does not recover`)
       if (pool.failures.length > 0 || (turn >= names.length && performance.now() >= end)) return
       await sleep(random.int(500, 3000))
       await this.#strikeOnce(device, names[turn] ?? random.pick(names), random, [1000])
