@@ -8,6 +8,10 @@ interface Endpoint {
   addEventListener(type: 'message', listener: Listener): void
 }
 
+/** Copies a buffer that belongs to an iframe, as do all messages of a Worker that was made there. */
+const ofThisRealm = (buffer: ArrayBuffer | null): ArrayBuffer | null =>
+  buffer === null || buffer instanceof ArrayBuffer ? buffer : new Uint8Array(buffer).slice().buffer
+
 /**
  * Multiplexes ports over the `postMessage` between a page and its worker. In WebKit that stays
  * within the process, whereas each message of a MessageChannel passes through another one. Returns
@@ -17,7 +21,7 @@ export function directPorts(endpoint: Endpoint): (id: number) => PipePort {
   const receivers = new Map<unknown, Listener>()
   // Comlink ignores arrays, and sends none.
   endpoint.addEventListener('message', ({ data }) => {
-    if (Array.isArray(data)) receivers.get(data[0])?.({ data: data[1] })
+    if (Array.isArray(data)) receivers.get(data[0])?.({ data: ofThisRealm(data[1]) })
   })
   return (id) => {
     const waiting: Parameters<Listener>[0][] = []

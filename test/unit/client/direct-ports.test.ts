@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import { directPorts } from '../../../src/client/direct-ports.ts'
 import { portPipe } from '../../../src/client/port-pipe.ts'
@@ -18,5 +19,14 @@ it('pipes over one endpoint stay apart, and keep their frames and their end unti
   first.onframe = (frame) => bytes.push(...frame)
   await new Promise((resolve) => (first.onclose = resolve))
   expect(bytes).toEqual([1, 2])
+  port1.close()
+})
+
+it('a frame from another realm is delivered', () => {
+  const { port1 } = new MessageChannel()
+  const frames: Uint8Array[] = []
+  portPipe(directPorts(port1)(1)).onframe = (frame) => frames.push(frame)
+  port1.dispatchEvent(new MessageEvent('message', { data: runInNewContext('[1, Uint8Array.of(7).buffer]') }))
+  expect(frames).toEqual([Uint8Array.of(7)])
   port1.close()
 })
