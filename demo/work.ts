@@ -4,7 +4,7 @@ import { isTile, type Jobs, type Painter, type Picture, QUEUE, type Show, TILE_N
 
 // Every tab offers to paint. If it dies, another tab gets its tiles.
 export async function help(keeper: Keeper, { paint, slots, labels }: Painter) {
-  await keeper.queue<Jobs>(QUEUE).worker({ paint }, { slots, labels })
+  await keeper.queue<Jobs>(QUEUE).worker({ paint }, { slots, labels, keepAwake: true })
 }
 
 // Any tab can start a picture. Each browser gets `picture` only once.
@@ -13,6 +13,7 @@ export function start(keeper: Keeper, picture: Picture, requires: Labels) {
     shared: picture,
     requires, // Only tabs with these labels take part.
     batches: false,
+    keepAwake: true, // A phone's screen stays on.
     maxCrashes: 1000, // Visitors kill a lot of tabs.
   })
 }
@@ -29,5 +30,5 @@ export function serveGuests(keeper: Keeper) {
 
 // A guest paints too, but has no access to the shared data.
 export function volunteer(link: string, { paint, slots }: Painter, options: Options) {
-  return workFor<Jobs>(link, { paint }, { ...options, slots })
+  return workFor<Jobs>(link, { paint }, { ...options, slots, keepAwake: true })
 }

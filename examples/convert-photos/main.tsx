@@ -14,7 +14,7 @@ const startWorker = () => new Worker(new URL('./convert.ts', import.meta.url), {
 
 function Member() {
   const { keeper, notice, error } = useKeeperState()
-  const worker = useWorker('photos', startWorker, { slots: 'cores', renewAfter: 50 })
+  const worker = useWorker('photos', startWorker, { slots: 'cores', renewAfter: 50, keepAwake: true })
   const ensemble = error instanceof KeeperError && error.code === 'WrongSecret' && error.ensemble
   if (ensemble)
     return (
@@ -35,7 +35,8 @@ function Member() {
 }
 
 function Volunteer() {
-  const { done, ended, notice, error } = useWorkFor(location.href, startWorker, { slots: 'cores', device })
+  const options = { slots: 'cores', device, keepAwake: true } as const
+  const { done, ended, notice, error } = useWorkFor(location.href, startWorker, options)
   return (
     <>
       <p role="status">

@@ -28,7 +28,7 @@ export function Photos({ keeper }: { keeper: Keeper }) {
       .map((image) => ({ path: image.relativePath.replace(/^\.?\//, ''), image }))
       .sort((a, b) => (a.path < b.path ? -1 : 1))
     if (photos.length === 0) throw new Error('There is no JPEG among these files.')
-    await (await queue.map('convert', photos, { id: JOB, shared: { quality: 75 } })).added
+    await (await queue.map('convert', photos, { id: JOB, shared: { quality: 75 }, keepAwake: true })).added
   }
   const take = (event: SyntheticEvent) => convert(event).catch(({ message }) => setProblem(message))
 

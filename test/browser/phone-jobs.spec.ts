@@ -1,7 +1,8 @@
 // What a job needs on a phone: a screen that stays on, and new Blobs when WebKit has lost the old.
 import type { TaskContext } from '../../src/index.ts'
-import { expect, type Page, test } from './fixtures.ts'
+import { expect, type Page } from './fixtures.ts'
 import { open } from './in-page.ts'
+import { test } from './servers.ts'
 
 /** Runs in a page, and records its wake locks, because a headless browser has no screen. */
 function recordWakeLocks(): void {
@@ -82,4 +83,21 @@ test('keepAwake holds a wake lock while a worker or a job has work, and is off b
   expect(await calls()).toEqual(['request', 'request'])
   await helper.evaluate(() => dispatchEvent(new Event('finish')))
   await expect.poll(calls, { timeout: 30_000 }).toEqual(['request,release', 'request,release'])
+})
+
+test('a guest with keepAwake holds a wake lock for its task', async ({ browsers, servers }) => {
+  const [member, guest] = (await browsers(2)) as [Page, Page]
+  await open(member, 'awake', { signaling: [await servers.signal()], secret: 'a secret of 16 bytes or more' })
+  const link = await member.evaluate(async () => {
+    await window.keeper.queue('q').serveGuests()
+    return window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['one'] })
+  })
+  await guest.evaluate(recordWakeLocks)
+  await guest.evaluate(
+    async (at) => void (await window.tabkeeper.workFor(at, { one: () => 1 }, { keepAwake: true })),
+    link,
+  )
+  expect(await guest.evaluate(() => window.seen)).toEqual([])
+  await member.evaluate(async () => (await window.keeper.queue('q').add('one', null)).result())
+  await expect.poll(() => guest.evaluate(() => window.seen), { timeout: 30_000 }).toEqual(['request', 'release'])
 })

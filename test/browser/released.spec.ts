@@ -169,6 +169,15 @@ test('both ways to recover of 0.1 continue with the data', async ({ browsers, cr
   for (const page of [present, late]) expect(await childrenOf(page, '/')).toContain('order')
 })
 
+const TUTORIAL_WORK = example('0.5 tutorial.md 9')
+test("the tutorial's worker of 0.5 runs a task", async ({ tabs }) => {
+  const [page] = (await tabs(1)) as [Page]
+  await open(page, 'thumbnails')
+  const module = "// worker.ts\nimport { serveTasks } from 'tabkeeper'\nserveTasks({ shrink: (size) => size / 2 })"
+  const use = "console.log(await (await keeper.queue('photos').add('shrink', 8)).result())"
+  expect(await run(page, TUTORIAL_WORK.replace(/^import .*/m, '') + use, [module])).toEqual(['4'])
+})
+
 const BEHIND_PROXY = example('0.1 node.md 5')
 test('the page of 0.1 behind a proxy is a client of its servers', async ({ tabs, servers }) => {
   const gateway = await Gateway.start({ listen: HERE, data: servers.folder })

@@ -12,6 +12,13 @@ export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | '
    * @defaultValue 1
    */
   readonly slots?: number | 'cores'
+  /**
+   * Holds a screen wake lock while this guest runs tasks or sends their results, as
+   * {@link WorkerOptions.keepAwake} does.
+   *
+   * @defaultValue false
+   */
+  readonly keepAwake?: boolean
   /** The name under which members see this guest: up to 64 characters. */
   readonly device?: string
   /**

@@ -19,6 +19,7 @@ import { checkOpenOptions } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
 import { readDebugSwitch } from '../page/debug-switch.ts'
 import { nextTurn } from '../page/next-turn.ts'
+import { keepAwake } from '../page/wake-lock.ts'
 import type { Guest, WorkForOptions } from './guest-api.ts'
 import { connectionsBy } from './guest-network.ts'
 
@@ -27,6 +28,7 @@ type Notice = Parameters<NonNullable<WorkForOptions['onNotice']>>[0]
 const WORK_FOR: WrongNames<WorkForOptions> = {
   slots: 'concurrency parallel',
   device: 'name',
+  keepAwake: 'wakeLock noSleep',
   signaling: 'servers',
   iceServers: 'ice stun turn',
   iceTransportPolicy: 'relay',
@@ -68,6 +70,7 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
   readDebugSwitch()
   const {
     slots: wanted = 1,
+    keepAwake: staysAwake = false,
     onNotice = ({ message }: Notice) => warn(message),
     ...own
   } = checkOptions(options, WORK_FOR)
@@ -79,6 +82,7 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
     throw refuse('signaling', 'is needed: the link names no server')
   if (typeof wanted === 'string' && wanted !== 'cores') throw refuse('slots', "must be a number or 'cores'")
   const slots = wanted === 'cores' ? Math.min(machineCores(), SLOTS_MAX) : checkInteger('slots', wanted, 1, SLOTS_MAX)
+  if (typeof staysAwake !== 'boolean') throw refuse('keepAwake', 'must be true or false')
   if (typeof onNotice !== 'function') throw refuse('onNotice', 'must be a function')
   const { signal, device } = own
   const known = Object.fromEntries(Object.entries(own).filter(([name]) => name in WORK_FOR))
@@ -107,7 +111,8 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
       ? await WorkerPool.open(given as HandlerModule, pageClock, signal)
       : new PageExecutor(given, pageClock)
     const terms = { until, signal, tell, told, whyUnreachable: media.whyUnreachable }
-    const guest = new GuestPage(connector, { executor, slots, device }, terms)
+    const parts = { executor, slots, device, keepAwake: staysAwake ? keepAwake : undefined }
+    const guest = new GuestPage(connector, parts, terms)
     void guest.ended.then(media.end)
     // `reason` is undefined if a member has accepted the guest. Otherwise it is the reason why the
     // guest ended first.
@@ -148,7 +153,7 @@ class GuestPage implements Guest {
 
   constructor(
     connector: ThinClientConnector,
-    parts: Pick<GuestRunnerParts, 'executor' | 'slots' | 'device'>,
+    parts: Pick<GuestRunnerParts, 'executor' | 'slots' | 'device' | 'keepAwake'>,
     terms: GuestTerms,
   ) {
     const { tell, told } = terms

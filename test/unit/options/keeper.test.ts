@@ -81,6 +81,7 @@ testOptions<null>(
     WorkForOptions: about<WorkForOptions, null>(
       {
         slots: 'number',
+        keepAwake: 'flag',
         device: 'text',
         signaling: 'list',
         signal: 'signal',
