@@ -6,6 +6,8 @@ import { type Answer, file, pause, short } from './handlers.ts'
 export interface JobName {
   readonly kind: 'file' | 'short'
   readonly id: string
+  /** True if the page's Blobs died while it added the job. Inputs that were not stored yet then fail. */
+  readonly mayLackInputs?: boolean
 }
 
 const ITEMS = { file: 60, short: 1000 }
@@ -82,8 +84,16 @@ export async function check(name: JobName): Promise<{ wrong: string[]; byGuest: 
   await window.keeper.sync()
   const job = await queue().job(name.id)
   if (job === null) return { wrong: ['it is lost'], byGuest: 0 }
-  const answers = (await job.result()) as Answer[]
-  const wrong = answers.length === ITEMS[name.kind] ? [] : [`it has ${answers.length} results`]
+  const answers = new Map<number, Answer>()
+  let lacking = 0
+  try {
+    if (name.mayLackInputs) for await (const { index, value } of job) answers.set(index, value as Answer)
+    else for (const [index, value] of (await job.result()).entries()) answers.set(index, value as Answer)
+  } catch (error) {
+    if (!name.mayLackInputs || !String(error).includes('UnreadableInput')) throw error
+    lacking = (await job.failures()).filter(({ failure }) => failure.name === 'UnreadableInput').length
+  }
+  const wrong = answers.size + lacking === ITEMS[name.kind] ? [] : [`it has ${answers.size} results`]
   const receipts = new Set(await childrenOf(`/receipts/${name.id}`))
   for (const [index, { value, receipt }] of answers.entries()) {
     const text =
@@ -94,7 +104,7 @@ export async function check(name: JobName): Promise<{ wrong: string[]; byGuest: 
     if (receipt !== null && !receipts.delete(receipt)) wrong.push(`item ${index} lacks what its run has committed`)
   }
   for (const receipt of receipts) wrong.push(`the run ${receipt} has completed an item a second time`)
-  return { wrong, byGuest: answers.filter(({ receipt }) => receipt === null).length }
+  return { wrong, byGuest: [...answers.values()].filter(({ receipt }) => receipt === null).length }
 }
 
 export async function remove({ id }: JobName): Promise<void> {

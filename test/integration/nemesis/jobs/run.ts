@@ -51,8 +51,10 @@ class JobsRun {
     const random = new Random(this.#seed, kind)
     for (let round = 1; this.#phase === 'faults'; round++) {
       const job = { kind, id: `${kind}-${round}` }
+      const blobLosses = (): number => this.#pool.members.reduce((sum, device) => sum + device.blobLosses, 0)
+      const before = blobLosses()
       await this.#anywhere(random, 'add', job)
-      const verdict = await this.#anywhere(random, 'check', job)
+      const verdict = await this.#anywhere(random, 'check', { ...job, mayLackInputs: blobLosses() > before })
       if (verdict === null) return
       this.counts.jobs += 1
       this.counts.byGuest += verdict.byGuest
