@@ -13,8 +13,8 @@ export interface Result {
   readonly tests: Tests
 }
 
-/** How often a running stage prints its latest line, in milliseconds. */
-const PROGRESS_EVERY_MS = 60_000
+/** How often a running stage prints its latest line, in milliseconds. `npm test` ends sooner. */
+const PROGRESS_EVERY_MS = 300_000
 /** How many of its last lines a failed stage prints, not counting those of tests that passed. */
 const FAILURE_LINES = 300
 

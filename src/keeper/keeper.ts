@@ -37,7 +37,7 @@ import { keepPresent, type Presence } from '../recipes/presence.ts'
 import { Semaphore } from '../recipes/semaphore.ts'
 import { Services } from '../recipes/services.ts'
 import type { GuestLinkInfo, GuestTerms } from '../tasks/guests/guest-types.ts'
-import { lazyQueue } from '../tasks/lazy-queue.ts'
+import { lazyQueue, QueueCode } from '../tasks/lazy-queue.ts'
 import type { TaskQueue, TaskQueueOptions } from '../tasks/task-queue.ts'
 import type { TaskMap } from '../tasks/task-types.ts'
 import type { Inspection, KeeperOpenOptions } from './api.ts'
@@ -748,15 +748,17 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * ```
    */
   queue<M extends TaskMap<M>>(name: string, options?: TaskQueueOptions<M>): TaskQueue<M> {
-    return lazyQueue<M>(name, options, async (...nameAndOptions) => {
-      const { options: opened, context } = this.#parts
-      const [{ openQueue }, dispatcher] = await queueChunks(opened)
-      // In an ensemble of pages, the leader's worker dispatches tasks. ZooKeeper servers cannot, so
-      // their clients elect a dispatcher among the pages that use queues.
-      if (dispatcher !== null && this.#closing === null) this.#stopDispatching ??= dispatcher.dispatch(context)
-      return openQueue(context, ...nameAndOptions)
-    })
+    return lazyQueue<M>(name, options, this.#queueCode)
   }
+
+  readonly #queueCode = new QueueCode(async () => {
+    const { options: opened, context } = this.#parts
+    const [{ openQueue }, dispatcher] = await queueChunks(opened)
+    // In an ensemble of pages, the leader's worker dispatches tasks. ZooKeeper servers cannot, so
+    // their clients elect a dispatcher among the pages that use queues.
+    if (dispatcher !== null && this.#closing === null) this.#stopDispatching ??= dispatcher.dispatch(context)
+    return (name, options) => openQueue(context, name, options)
+  })
 
   // This page and its ensemble.
 

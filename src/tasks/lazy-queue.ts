@@ -30,6 +30,35 @@ import type { TaskWorker } from './worker/task-worker.ts'
 /** The methods and properties of a TaskQueue, without its private fields. */
 type Queue<M extends TaskMap<M>> = Pick<TaskQueue<M>, keyof TaskQueue<M>>
 
+type OpenQueue = <M extends TaskMap<M>>(name: string, options: TaskQueueOptions<M>) => TaskQueue<M>
+
+/**
+ * Loads the code of queues once for a keeper, and again after a failure. The calls of all its queue
+ * objects wait for the same promise, so they keep their order.
+ */
+export class QueueCode {
+  open: OpenQueue | undefined
+  readonly #load: () => Promise<OpenQueue>
+  #loading: Promise<void> | null = null
+
+  constructor(load: () => Promise<OpenQueue>) {
+    this.#load = load
+  }
+
+  load(): Promise<void> {
+    this.#loading ??= this.#load().then(
+      (open) => {
+        this.open = open
+      },
+      (error: unknown) => {
+        this.#loading = null
+        throw error
+      },
+    )
+    return this.#loading
+  }
+}
+
 /**
  * Returns a factory for forwarding methods. Each method copies its arguments, waits for the target
  * from `object`, and then calls the target's method of the same name. `object` gets the method's
@@ -55,9 +84,9 @@ const laterMethods =
  */
 class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   readonly name: string
-  readonly #open: () => Promise<TaskQueue<M>>
-  #queue: TaskQueue<M> | null = null
-  #opening: Promise<TaskQueue<M>> | null = null
+  readonly #code: QueueCode
+  readonly #options: TaskQueueOptions<M>
+  #real: TaskQueue<M> | null = null
   readonly #later = laterMethods<TaskQueue<M>>((options) => this.#opened(options))
   readonly config = this.#later('config')
   readonly configure = this.#later('configure')
@@ -75,31 +104,29 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   readonly schedules = this.#later('schedules')
   readonly unschedule = this.#later('unschedule')
 
-  constructor(name: string, open: () => Promise<TaskQueue<M>>) {
+  constructor(name: string, options: TaskQueueOptions<M>, code: QueueCode) {
     super()
     this.name = name
-    this.#open = open
-    this.#opened().catch(swallow())
+    this.#options = options
+    this.#code = code
+    code.load().catch(swallow())
+  }
+
+  /** The real queue, or null until the code has loaded. */
+  get #queue(): TaskQueue<M> | null {
+    this.#real ??= this.#code.open?.(this.name, this.#options) ?? null
+    return this.#real
   }
 
   /**
    * Resolves with the real queue once it has loaded. Rejects with Aborted if `options.signal`
    * aborts.
    */
-  #opened(options?: unknown): Promise<TaskQueue<M>> {
-    this.#opening ??= this.#open().then(
-      (queue) => {
-        this.#queue = queue
-        return queue
-      },
-      (error: unknown) => {
-        this.#opening = null
-        throw error
-      },
-    )
+  async #opened(options?: unknown): Promise<TaskQueue<M>> {
     // Calls without a signal get one that never aborts. Otherwise they would resume a few
     // microtasks before the calls with a signal, and overtake them.
-    return unlessAborted(this.#opening, signalIn(options) ?? new AbortController().signal)
+    await unlessAborted(this.#code.load(), signalIn(options) ?? new AbortController().signal)
+    return this.#queue as TaskQueue<M>
   }
 
   async add<K extends keyof M & string>(
@@ -199,6 +226,7 @@ class LazyHandle<Out> extends Opaque implements TaskHandle<Out> {
   readonly runNow = this.#later('runNow')
   readonly preview = this.#later('preview')
   readonly cancel = this.#later('cancel')
+  readonly delete = this.#later('delete')
 
   constructor(id: string, handle: (options?: unknown) => Promise<TaskHandle<Out>>) {
     super()
@@ -212,19 +240,17 @@ class LazyHandle<Out> extends Opaque implements TaskHandle<Out> {
 }
 
 /**
- * Returns a queue that can be used before `open`, which loads its code, has resolved. If `open`
- * rejects, the next call tries again. The result behaves like a TaskQueue, but is not an instance
- * of that class. Throws BadArguments for an invalid name or option.
+ * Returns a queue that can be used before its code has loaded. The result behaves like a TaskQueue,
+ * but is not an instance of that class. Throws BadArguments for an invalid name or option.
  */
 export function lazyQueue<M extends TaskMap<M>>(
   name: string,
   options: TaskQueueOptions<M> = {},
-  open: (name: string, options: TaskQueueOptions<M>) => Promise<TaskQueue<M>>,
+  code: QueueCode,
 ): TaskQueue<M> {
   checkWord('name', name)
   checkQueueOptions(options)
-  const copied = copyOptions(options)
-  return new LazyQueue(name, () => open(name, copied)) as Queue<M> as TaskQueue<M>
+  return new LazyQueue(name, copyOptions(options), code) as Queue<M> as TaskQueue<M>
 }
 
 /** Returns `options.signal` if it is an AbortSignal. The real queue rejects any other value. */

@@ -4,11 +4,11 @@ const fail = (argument: string, why: string): never => {
   throw refuse(argument, why)
 }
 
-/** True if the text is a valid queue name, group name, id or key: see `checkWord`. */
+/** True if the text is a valid queue name, id or key: see `checkWord`. */
 export const isWord = (value: string): boolean => /^[A-Za-z0-9_][A-Za-z0-9._:@-]{0,127}$/.test(value)
 
 /**
- * Checks the name of a queue or group, the id of a task or schedule, or a deduplication key, and
+ * Checks a queue's name, the id of a task or schedule, or a key of `dedup` or `groups`, and
  * returns it. It must have 1 to 128 letters, digits and `._:@-`, of which the first is a letter, a
  * digit or `_`. It must not be `zookeeper`, a name that ZooKeeper reserves. Otherwise this throws
  * BadArguments for `argument`.
@@ -23,8 +23,8 @@ export function checkWord(argument: string, value: unknown): string {
 }
 
 /**
- * Checks a task's name (the name of its handler) or an affinity (a key that sends tasks to the same
- * worker), and returns it. It may be any string of 1 to 128 characters without lone surrogates.
+ * Checks a task's name (the name of its handler), group or affinity, and returns it. It may be any
+ * string of 1 to 128 characters without lone surrogates.
  */
 export function checkTaskName(argument: string, value: unknown): string {
   return typeof value === 'string' && value.length >= 1 && value.length <= 128 && value.isWellFormed()

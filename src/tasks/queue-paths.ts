@@ -104,6 +104,8 @@ export function recordOfLease(path: string): string | null {
  * - `s`: schedules.
  * - `r`: the usage counters of rate limits.
  * - `stat`: statistics. A client writes `poke` to ask the dispatcher to refresh them.
+ * - `stops`: the groups with `stopOnFailure`.
+ * - `+<prefix><n>`: which items of an incomplete job have been stored.
  */
 export class QueuePaths {
   readonly name: string
@@ -123,6 +125,7 @@ export class QueuePaths {
    */
   readonly rates: string
   readonly poke: string
+  readonly stops: string
 
   constructor(name: string) {
     this.name = name
@@ -138,6 +141,7 @@ export class QueuePaths {
     this.schedules = `${this.root}/s`
     this.rates = `${this.root}/r`
     this.poke = `${this.root}/poke`
+    this.stops = `${this.root}/stops`
   }
 
   record(id: string): string {

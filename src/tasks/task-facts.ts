@@ -4,10 +4,10 @@
 import type { Zxid } from '../base/zxid.ts'
 import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
-import { callOf } from './records/call-order.ts'
+import { callOf, hasDebounce } from './records/call-order.ts'
 import { hasFilesLabel } from './records/capabilities.ts'
 import { lackedSpace } from './records/file-wait.ts'
-import { entryOf, isJobPart } from './records/job-records.ts'
+import { entryOf, isJobPart, JOB_OPEN } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
 import { filesOf } from './values/file-part.ts'
@@ -53,6 +53,12 @@ export interface TaskFacts {
   /** The deduplication key, or `''`. */
   readonly dedup: string
   readonly attempt: number
+  /** True if it has run since it was added or retried manually, other than to wait for a job. */
+  readonly hasBegun: boolean
+  /** True if it has no place in an ordered group until it is due. */
+  readonly joinsWhenDue?: boolean
+  /** For the head of a job whose inputs are not all stored, the prefix of its tasks' ids. */
+  readonly incomplete?: string | undefined
   /** How many of its attempts have failed. */
   readonly fails: number
   /** While the task waits for a retry, the worker whose attempt failed last. Otherwise `''`. */
@@ -115,6 +121,10 @@ const NEAR_WAIT_MAX = 3000
 /** The total size of the input's files, in bytes. */
 export const fileBytesOf = ({ files = [] }: TaskFacts): number => files.reduce((sum, { size }) => sum + size, 0)
 
+/** Orders tasks by age, and those of one transaction by the order of the `add` calls. */
+export const compareAge = (a: TaskFacts, b: TaskFacts): number =>
+  (a.rank ?? a.czxid) - (b.rank ?? b.czxid) || a.call - b.call || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
+
 const NONE: readonly UnfitWorker[] = []
 
 export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskFacts {
@@ -145,6 +155,9 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     onDepFail: record.onDepFail,
     dedup: record.dedup,
     attempt: record.attempt,
+    hasBegun: record.attempt > (record.waitsAt ?? 0) && record.failure?.name !== JOB_OPEN,
+    joinsWhenDue: record.attempt === 0 && (record.runAt > 0 || (record.delay > 0 && !hasDebounce(record.nonce))),
+    incomplete: entry.kind === 'head' && entry.state.total === null ? entry.prefix : undefined,
     fails: record.fails,
     // `by` names the last run, as `<worker id>/<lease name>`.
     failedAt: record.state === 'wait' && record.fails > 0 ? (record.by?.split('/', 1)[0] ?? '') : '',

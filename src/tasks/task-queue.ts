@@ -29,12 +29,12 @@ import { StoredJob } from './jobs/job.ts'
 import { startJob } from './jobs/start-job.ts'
 import { checkInteger, checkLabels, checkTaskName, checkWord, type Labels } from './names.ts'
 import { type Batch, batchOf, dependenciesOf, sortByDependencies } from './queue/batch.ts'
+import { type CallSequence, callSequenceOf } from './queue/call-sequence.ts'
 import { QueueCapacity } from './queue/capacity.ts'
 import { copyOptions, copyTask } from './queue/copy-options.ts'
 import { checkDedup } from './queue/deduplication.ts'
 import { extrasOf } from './queue/extras.ts'
 import { FileSubmitter } from './queue/file-submitter.ts'
-import { GroupOrder } from './queue/group-order.ts'
 import { submitGuarded } from './queue/guarded-submit.ts'
 import {
   checkAddOptions,
@@ -48,9 +48,7 @@ import { QueueAdmin } from './queue/queue-admin.ts'
 import { checkQueueOptions, type Schemas } from './queue/queue-options.ts'
 import { putSchedule } from './queue/schedules.ts'
 import { checkInput, checkOutput, type TaskSchemas } from './queue/schemas.ts'
-import { Submitter } from './queue/submitter.ts'
 import { QueuedTask } from './queue/task-handle.ts'
-import { WriteOrder } from './queue/write-order.ts'
 import type { QueueContext } from './queue-context.ts'
 import { QueuePaths } from './queue-paths.ts'
 import { nonceOfCall } from './records/call-order.ts'
@@ -124,19 +122,15 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #names: ReadonlySet<string> | null
   readonly #valueLimit: ValueLimit
   readonly #schemas: Schemas
-  readonly #submitter: Submitter
   readonly #fileSubmitter: FileSubmitter
   readonly #capacity: QueueCapacity
-  readonly #groups = new GroupOrder()
-  readonly #turns = new WriteOrder(() => this.#submitter.flush())
+  readonly #sequence: CallSequence
   readonly #workers = new Set<TaskWorker>()
   readonly #guestServices = new Set<GuestService>()
   /** A random prefix for the task ids and nonces of this queue object. */
   readonly #series: string
   /** The number of generated ids. */
   #count = 0
-  /** The number of tasks and schedules so far. It gives each record its position in call order. */
-  #calls = 0
   #closed = false
 
   /**
@@ -156,7 +150,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     // without a file store.
     this.#valueLimit = context.files === undefined ? { ...checked.valueLimit, spills: false } : checked.valueLimit
     this.#schemas = checked.schemas
-    this.#submitter = new Submitter(context, this.#paths)
+    this.#sequence = callSequenceOf(context, paths)
     this.#fileSubmitter = new FileSubmitter(context, this.#paths)
     this.#series = nonce(context.random)
   }
@@ -214,10 +208,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     const isGuarded = record.after.length > 0 || dedup !== null || !joinsSameId
     // `place` orders this call among the `add` calls for the same task group (the option `group`).
     // It is null unless this call, or an earlier one for that group, is storing files.
-    const place = this.#groups.enter(record.group, value.files.length > 0)
-    // `turn` orders this call's write among all writes of this queue object. Storing files may take
+    const place = this.#sequence.groups.enter(record.group, value.files.length > 0)
+    // `turn` orders this call's write among the keeper's writes to the queue. Storing files may take
     // minutes, so a call with files gets no turn, and does not hold up the calls for other groups.
-    const turn = value.files.length > 0 ? null : this.#turns.take(!isGuarded)
+    const turn = value.files.length > 0 ? null : this.#sequence.turns.take(!isGuarded)
     try {
       // Validate the input, and enforce `maxPending`. On the first call, `admitTask` also creates
       // the queue's nodes.
@@ -245,7 +239,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
         return this.handle(name, await submitGuarded(this.#context, this.#paths, task, { signal }))
       }
       if (isGuarded) return this.handle(name, await submitGuarded(this.#context, this.#paths, task, { turn, signal }))
-      await turn.write(() => this.#submitter.submit(id, task.record), signal)
+      await turn.write(() => this.#sequence.submitter.submit(id, task.record), signal)
       return this.handle(name, id)
     } finally {
       turn?.end()
@@ -283,7 +277,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#checkName(name)
     const value = toOutgoing('input', input, limit)
     const hasFiles = value.files.length > 0
-    const callNonce = nonceOfCall(this.#series, this.#calls++)
+    const callNonce = nonceOfCall(this.#series, this.#sequence.calls++)
     const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options, origin)
     // Require internal labels, so that the task is not assigned to a worker that cannot run it. A
     // task with files needs a worker with a file store. `isNew` means that the task uses a feature

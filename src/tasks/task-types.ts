@@ -109,7 +109,7 @@ export interface AddOptions {
   readonly affinity?: string
   /**
    * The task's group. Groups are served in turns, and can have their own limits: see
-   * `queue.configure`. The name has the same syntax as `id`.
+   * `queue.configure`. Any well-formed string of 1 to 128 characters.
    */
   readonly group?: string
   /**
@@ -358,6 +358,18 @@ export interface TaskHandle<Out> {
    * ```
    */
   cancel(reason?: string): Promise<'cancelled' | 'already-finished'>
+  /**
+   * Cancels the task if it is unfinished, waits until its worker has given it up, and removes it.
+   * Its id and its deduplication key are then free, and the files that nothing else uses are
+   * deleted in the background. This reads all tasks of the queue; concurrent calls share that read.
+   *
+   * @returns False if the task did not exist.
+   * @throws `KeeperError` with `NotEmpty` if an unfinished task depends on it, and `BadArguments`
+   * if it is a part of a job. Nothing has changed then.
+   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand. The task may then be
+   * cancelled.
+   */
+  delete(options?: WaitOptions): Promise<boolean>
 }
 
 /** The options of {@link TaskContext.setup}. */

@@ -51,6 +51,7 @@ import { NO_INPUT_LABEL } from './records/capabilities.ts'
 import { replacedBy } from './records/replaced.ts'
 import { retryDelay } from './records/retry-policy.ts'
 import { encodeSchedule, type Schedule } from './records/schedule.ts'
+import { KNOWS_STOPS } from './records/stop-settings.ts'
 import { encodeRecord, type RecordState, type TaskFailure, type TaskRecord } from './records/task-record.ts'
 import { type UnfitWorker, withUnfit } from './records/unfit.ts'
 import { encodeWorker, type WorkerRecord } from './records/worker-record.ts'
@@ -77,7 +78,7 @@ export const fence = (paths: QueuePaths, term: number): Op => ({ op: 'check', pa
 export const elect = (paths: QueuePaths, nonce: string, depose: boolean): readonly Op[] => [
   { op: 'setData', path: paths.ctl, data: nonce },
   ...(depose ? [{ op: 'delete', path: paths.lead } as const] : []),
-  { op: 'create', path: paths.lead, data: nonce, mode: 'ephemeral' },
+  { op: 'create', path: paths.lead, data: nonce + KNOWS_STOPS, mode: 'ephemeral' },
 ]
 
 export const resign = (paths: QueuePaths, term: number): readonly Op[] => [

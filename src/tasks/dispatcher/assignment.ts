@@ -160,7 +160,7 @@ export function prefetch(parts: AssignParts): readonly Assign[] {
  * same demand.
  */
 function assignBatch(
-  { tasks, workers, absent, onAssign }: AssignParts,
+  { tasks, workers, absent, now, onAssign }: AssignParts,
   { isPrefetched, hasRoom, choose }: Strategy,
 ): Assign[] {
   const assigns: Assign[] = []
@@ -172,7 +172,16 @@ function assignBatch(
     if (first !== null) candidates.push({ demand, first })
   }
   for (const demand of ready.demands()) addCandidate(demand)
+  // These candidates would make their worker load another job. They go after all others of their
+  // priority.
+  const postponed: Candidate[] = []
+  let mayPostpone = true
   while (assigns.length < ASSIGN_BATCH && hasRoom() && ready.isOpen) {
+    const nextPriority = candidates.peek()?.first.head.priority ?? Number.POSITIVE_INFINITY
+    if (postponed.some(({ first }) => first.head.priority < nextPriority)) {
+      for (const { demand } of postponed.splice(0)) addCandidate(demand)
+      mayPostpone = false
+    }
     const candidate = candidates.pop()
     if (candidate === undefined) break
     const { demand, first } = candidate
@@ -185,12 +194,18 @@ function assignBatch(
       addCandidate(demand)
       continue
     }
-    if (absent.setsAside(task)) {
+    if (tasks.holdsBack(task) || absent.setsAside(task)) {
       addCandidate(demand)
       continue
     }
     const worker = workers.get(choose(task, demand) ?? '')
     if (worker === undefined) continue
+    if (mayPostpone && worker.isCrowded && worker.jobs.avoids(task.job, now)) {
+      postponed.push(candidate)
+      continue
+    }
+    mayPostpone = true
+    worker.jobs.use(task.job, now)
     // Count the assignment as made, so that the next choice sees the slot and the task as taken.
     workers.serve(worker)
     ready.take(demand)

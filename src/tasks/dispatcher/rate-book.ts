@@ -2,8 +2,11 @@ import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { bucketOf as shardOf } from '../queue-paths.ts'
 import type { Rate } from '../records/queue-config.ts'
 
-/** The key of the queue-wide rate limit. No group can have this name. */
+/** The key of the queue-wide rate limit. */
 export const WHOLE_QUEUE = '/'
+
+/** Returns the key of a group's rate, which is never WHOLE_QUEUE. */
+export const rateKeyOf = (group: string): string => (group.startsWith(WHOLE_QUEUE) ? WHOLE_QUEUE + group : group)
 
 /**
  * A limit allows `limit` starts within a window of `per` milliseconds. The window is tracked in
@@ -36,7 +39,7 @@ interface Used {
 }
 
 /**
- * A sliding-window rate limiter for a queue and its groups. A key is a group's name or WHOLE_QUEUE.
+ * A sliding-window rate limiter for a queue and its groups. Its keys come from `rateKeyOf`.
  * Usage is sharded by the key's hash. StoredRates writes changed shards in the transaction that
  * starts the tasks, so the next dispatcher continues with the same counts.
  */

@@ -1,9 +1,9 @@
 import type { Labels } from '../names.ts'
 import { limitsOf, type QueueConfig, type Rate } from '../records/queue-config.ts'
 import type { UnfitWorker } from '../records/unfit.ts'
-import type { TaskFacts } from '../task-facts.ts'
+import { compareAge, type TaskFacts } from '../task-facts.ts'
 import { Heap } from './heap.ts'
-import { RateBook, WHOLE_QUEUE } from './rate-book.ts'
+import { RateBook, rateKeyOf, WHOLE_QUEUE } from './rate-book.ts'
 
 /*
  * The tasks that are ready to run and only wait for a worker and for their group's turn. A *group*
@@ -83,12 +83,7 @@ class GroupQueue {
   }
 }
 
-/** Orders tasks by priority, then by age, then by the order of the `add` calls. */
-const compareTasks = (a: TaskFacts, b: TaskFacts): number =>
-  a.priority - b.priority ||
-  (a.rank ?? a.czxid) - (b.rank ?? b.czxid) ||
-  a.call - b.call ||
-  (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
+const compareTasks = (a: TaskFacts, b: TaskFacts): number => a.priority - b.priority || compareAge(a, b)
 
 /**
  * The first task of a GroupQueue, with its rank among the other groups of the same demand. It
@@ -144,10 +139,16 @@ export class DemandQueue {
   }
 }
 
-function demandKey({ name, requires, attempt, unfit, failedAt }: TaskFacts): string {
+/**
+ * Each job has a demand of its own, so that a worker can prefer the jobs that it has loaded. Beyond
+ * this many demands, further jobs share one, because each assignment pass visits all demands.
+ */
+const JOB_DEMANDS_MAX = 32
+
+function demandKey({ name, requires, attempt, hasBegun, unfit, failedAt }: TaskFacts): string {
   const labels = Object.entries(requires).sort(([a], [b]) => (a < b ? -1 : 1))
   if (attempt === 0) return JSON.stringify([name, labels])
-  return JSON.stringify([name, labels, failedAt, unfit.map(({ worker }) => worker).sort()])
+  return JSON.stringify([name, labels, hasBegun, failedAt, unfit.map(({ worker }) => worker).sort()])
 }
 
 /** The scheduling state and the limits of one task group, across all demands. */
@@ -183,7 +184,7 @@ class Group {
     if (head === null) {
       this.queues.delete(queue)
       queue.demand.groups.delete(this.name)
-    } else if (!this.isHeld && !(this.isOrdered && this.between > 0 && head.attempt === 0)) {
+    } else if (!this.isHeld && !(this.isOrdered && this.between > 0 && !head.hasBegun)) {
       queue.demand.heads.push({ queue, stamp: queue.stamp, pass: this.pass, head })
     }
   }
@@ -293,7 +294,9 @@ export class ReadyTasks {
     const { group: groupName } = entry.facts
     const group = this.#group(groupName)
     if (group.queues.size === 0) group.pass = Math.max(group.pass, this.#pass)
-    const key = demandKey(entry.facts)
+    const common = demandKey(entry.facts)
+    const own = entry.facts.attempt === 0 ? common + (entry.facts.job ?? '') : common
+    const key = this.#demands.size < JOB_DEMANDS_MAX || this.#demands.has(own) ? own : common
     let demand = this.#demands.get(key)
     if (demand === undefined) {
       demand = new DemandQueue(key, entry.facts)
@@ -321,7 +324,7 @@ export class ReadyTasks {
 
   /** Refunds the rate limits for a task of this group that was taken but did not start. */
   giveBack(groupName: string): void {
-    if (this.#group(groupName).rate !== null) this.rates.giveBack(groupName)
+    if (this.#group(groupName).rate !== null) this.rates.giveBack(rateKeyOf(groupName))
     if (this.#config.rate !== undefined) this.rates.giveBack(WHOLE_QUEUE)
   }
 
@@ -396,7 +399,7 @@ export class ReadyTasks {
       const { group } = first.queue
       if (group.running >= group.cap) group.hold()
       else {
-        const at = this.#readyAt(group.name, group.rate)
+        const at = this.#readyAt(rateKeyOf(group.name), group.rate)
         if (at <= this.#now) return first.head
         group.hold()
         this.#heldByRate.push({ group, until: at })
@@ -412,7 +415,7 @@ export class ReadyTasks {
     const { group } = queue
     this.#pass = group.pass
     group.pass += 1 / group.weight
-    if (group.rate !== null) this.rates.take(group.name, group.rate, this.#now)
+    if (group.rate !== null) this.rates.take(rateKeyOf(group.name), group.rate, this.#now)
     if (this.#config.rate !== undefined) this.rates.take(WHOLE_QUEUE, this.#config.rate, this.#now)
     queue.pop()
     group.rank(queue)

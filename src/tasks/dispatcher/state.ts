@@ -200,7 +200,7 @@ export class DispatcherState {
   config(config: QueueConfig, version = this.#configVersion.wanted): void {
     this.#configVersion.known = version
     this.#config = config
-    this.#tasks.ready.configure(config)
+    this.#tasks.configure(config)
   }
 
   /**
@@ -438,6 +438,7 @@ export class DispatcherState {
       reads,
       wakeAt: soonest(
         this.#tasks.nextDue(),
+        this.#isConfigKnown ? this.#tasks.nextReview() : null,
         this.#tasks.ready.nextAt(),
         this.#deadlines.nextAt(),
         hasRoom ? this.#schedules.nextAt() : null,
@@ -506,6 +507,7 @@ export class DispatcherState {
   nextAssigns(): readonly Assign[] {
     if (!this.#isConfigKnown) return []
     const [tasks, workers, forecast, now] = [this.#tasks, this.#workers, this.#forecast, this.#now]
+    tasks.advanceGroups()
     // The tail rule keeps the last waiting tasks away from slow workers.
     const tail = new TailRule(workers, forecast, tasks.waiting, now)
     // The earliest time at which a task stops waiting for a busy worker that holds its files.

@@ -1,19 +1,32 @@
+import type { QueueConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import type { RecordState } from '../records/task-record.ts'
 import type { TaskFacts } from '../task-facts.ts'
 import { Dependencies, type Readiness } from './dependencies.ts'
 import { EndedTasks, type Retention } from './ended-tasks.ts'
 import { Heap } from './heap.ts'
+import { OrderedGroups } from './ordered-groups.ts'
 import { ReadyTasks } from './ready-tasks.ts'
 
 /**
  * The state of a task as the dispatcher sees it. A `waiting` task needs only a worker, a `delayed`
  * one waits for its start time, and a `blocked` one for its dependencies. A `running` task has a
  * *lease*, the znode that assigns it to a worker. An `unknown` task's record (the data of its
- * znode) must be read first. A task is `aside` while its files are on absent devices. The record
- * does not distinguish these stages: its state is `wait` until the task has ended.
+ * znode) must be read first. A task is `aside` while its files are on absent devices, and
+ * `behind` while its ordered group holds it. The record does not distinguish these stages: its
+ * state is `wait` until the task has ended.
  */
-type TaskStage = 'waiting' | 'aside' | 'delayed' | 'blocked' | 'running' | 'unknown' | 'done' | 'failed' | 'cancelled'
+type TaskStage =
+  | 'waiting'
+  | 'aside'
+  | 'behind'
+  | 'delayed'
+  | 'blocked'
+  | 'running'
+  | 'unknown'
+  | 'done'
+  | 'failed'
+  | 'cancelled'
 
 interface Task {
   facts: TaskFacts
@@ -84,6 +97,7 @@ export class TaskIndex {
   readonly #count: Record<TaskStage, number> = {
     waiting: 0,
     aside: 0,
+    behind: 0,
     delayed: 0,
     blocked: 0,
     running: 0,
@@ -99,6 +113,38 @@ export class TaskIndex {
   #reads = new Set<string>()
   #hopeless = new Map<string, Hopeless>()
   #now = 0
+  #order = new OrderedGroups({}, () => null)
+  /** The settings of the groups from which `#order` was built. */
+  #groupSettings = '{}'
+
+  configure(config: QueueConfig): void {
+    this.ready.configure(config)
+    const settings = JSON.stringify({ each: config.eachGroup, named: config.groups })
+    if (settings === this.#groupSettings) return
+    this.#groupSettings = settings
+    this.#order = new OrderedGroups(config, (id) => this.get(id))
+    for (const task of this.#tasks.values()) {
+      this.#order.put(task.facts, this.#now)
+      if (task.stage === 'behind') this.#place(task, false)
+    }
+    this.#release([...this.#tasks.keys()])
+  }
+
+  /** Takes a waiting task out of the ready ones if its ordered group does not let it start. */
+  holdsBack(facts: TaskFacts): boolean {
+    const task = this.#tasks.get(facts.id)
+    if (task === undefined || !this.#order.holds(facts)) return false
+    this.#setStage(task, 'behind')
+    return true
+  }
+
+  /** Makes the tasks ready again whose turn in their ordered group has come. */
+  advanceGroups(): void {
+    for (const id of this.#order.takeFreed(this.#now)) {
+      const task = this.#tasks.get(id)
+      if (task?.stage === 'behind') this.#place(task, false)
+    }
+  }
 
   /** Returns the collection for the retention class of this ended task. */
   #endedLike({ state, keepsFiles }: TaskFacts): EndedTasks {
@@ -138,6 +184,7 @@ export class TaskIndex {
       this.#count.unknown--
       if (task.isBetween) this.ready.changeBetween(task.facts.group, -1)
       this.#tasks.delete(id)
+      this.#order.remove(id)
       this.#release(this.#dependencies.remove(id))
     }
     this.#dependencies.missing(id)
@@ -163,7 +210,7 @@ export class TaskIndex {
       // the task stays blocked. This avoids checking thousands of dependencies each time one ends.
       const isStillBlocked = this.get(id)?.state === 'done' && this.get(task.blockedBy ?? '')?.state === 'wait'
       if (stage === 'blocked' && isStillBlocked) continue
-      const isFree = stage === 'waiting' || stage === 'delayed'
+      const isFree = stage === 'waiting' || stage === 'behind' || stage === 'delayed'
       if (stage === 'blocked' || (isRevived && isFree)) this.#place(task, false)
     }
   }
@@ -197,9 +244,9 @@ export class TaskIndex {
   /** Moves the task to a stage, and updates the counts of the stages and of the task's group. */
   #setStage(task: Task, stage: TaskStage): void {
     const { facts } = task
-    const hasBegun = facts.state === 'wait' && (facts.attempt > 0 || task.stage === 'running')
+    const hasBegun = facts.state === 'wait' && (facts.hasBegun || task.stage === 'running')
     const isBetween =
-      stage === 'aside' || (hasBegun && (stage === 'unknown' || stage === 'delayed' || stage === 'waiting'))
+      hasBegun && (stage === 'unknown' || stage === 'delayed' || stage === 'waiting' || stage === 'aside')
     if (task.stage === 'aside') this.aside.delete(facts)
     if (stage === 'aside') this.aside.add(facts)
     // This must precede `stopped`, which could otherwise let the next task of an ordered group
@@ -224,6 +271,7 @@ export class TaskIndex {
    */
   #place(task: Task, hasLease: boolean): void {
     const { facts } = task
+    this.#order.put(facts, this.#now)
     if (facts.state !== 'wait') {
       this.#setStage(task, facts.state)
       this.#endedLike(facts).add(entryOf(task))
@@ -243,17 +291,24 @@ export class TaskIndex {
       if (readiness.kind === 'failed') {
         this.#hopeless.set(id, { id, kind: 'DependencyFailed', detail: `${readiness.dependency} ${readiness.how}` })
       } else for (const id of readiness.unknown) this.#reads.add(id)
+      // The task takes its place in an ordered group when it is due, even if it is still blocked.
+      if (facts.joinsWhenDue && facts.due > this.#now) this.#wakeWhenDue(task)
     } else if (facts.due > this.#now) {
       this.#setStage(task, 'delayed')
-      // Sweep stale entries, or those of cancelled tasks would stay until their due time.
-      if (this.#delayed.size > 2 * this.#count.delayed + 1024) this.#delayed.sweep((entry) => entry.isLive())
-      this.#delayed.push(entryOf(task))
+      this.#wakeWhenDue(task)
     } else {
       this.#setStage(task, 'waiting')
       // Sweep the stale entries of tasks that were cancelled while they waited.
       if (this.ready.size > 4 * (this.#count.waiting + this.#count.running) + 1024) this.ready.sweep()
       this.ready.push(entryOf(task))
     }
+  }
+
+  #wakeWhenDue(task: Task): void {
+    // Sweep stale entries, or those of cancelled tasks would stay until their due time.
+    const { delayed, blocked } = this.#count
+    if (this.#delayed.size > 2 * (delayed + blocked) + 1024) this.#delayed.sweep((entry) => entry.isLive())
+    this.#delayed.push(entryOf(task))
   }
 
   #readiness(facts: TaskFacts): Readiness {
@@ -283,6 +338,10 @@ export class TaskIndex {
     return this.#delayed.peek()?.facts.due ?? null
   }
 
+  nextReview(): number | null {
+    return this.#order.reviewAt
+  }
+
   /** Returns the ids of the dependencies whose records must be read. Each is returned once. */
   takeReads(): readonly string[] {
     const reads = [...this.#reads].filter((id) => !this.#tasks.has(id))
@@ -299,7 +358,7 @@ export class TaskIndex {
 
   /**
    * Removes and returns at most `max` ended tasks that exceed the retention limits. A task stays if
-   * an unfinished task depends on it, or if `isLeased` is true for it.
+   * an unfinished task depends on it, if it stops its group, or if `isLeased` is true for it.
    */
   takeEnded(
     retention: Readonly<Record<EndedKind, Retention>>,
@@ -307,7 +366,7 @@ export class TaskIndex {
     isLeased: (id: string) => boolean,
   ): readonly TaskFacts[] {
     const taken: TaskFacts[] = []
-    const isNeeded = (id: string): boolean => this.#dependencies.isUsed(id) || isLeased(id)
+    const isNeeded = (id: string): boolean => this.#dependencies.isUsed(id) || this.#order.retains(id) || isLeased(id)
     for (const kind of Object.keys(this.#ended) as EndedKind[]) {
       while (taken.length < max) {
         const facts = this.#ended[kind].next(retention[kind], this.#now, isNeeded)
@@ -325,9 +384,9 @@ export class TaskIndex {
     return this.#count.waiting
   }
 
-  counts(): Record<Exclude<TaskStage, 'unknown' | 'aside'>, number> {
-    const { unknown, aside, ...known } = this.#count
-    return { ...known, waiting: known.waiting + unknown + aside }
+  counts(): Record<Exclude<TaskStage, 'unknown' | 'aside' | 'behind'>, number> {
+    const { unknown, aside, behind, ...known } = this.#count
+    return { ...known, waiting: known.waiting + unknown + aside + behind }
   }
 }
 

@@ -5,12 +5,14 @@ import type { Op, Stat } from '../../client/api.ts'
 import { randomFraction } from '../../recipes/context.ts'
 import { readNodes } from '../../recipes/nodes.ts'
 import { finishLater } from '../jobs/job-ending.ts'
+import { ledgerDeletion } from '../jobs/job-nodes.ts'
 import { readNode } from '../nodes.ts'
 import type { DispatcherContext } from '../queue-context.ts'
 import type { QueuePaths, Speculation, TaskLease } from '../queue-paths.ts'
-import { entryOf } from '../records/job-records.ts'
-import { hasRate, readConfig } from '../records/queue-config.ts'
+import { entryOf, WRITERS, writerPath } from '../records/job-records.ts'
+import { COLLECT_AFTER, hasRate, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
+import { withStops } from '../records/stop-settings.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { readWorker } from '../records/worker-record.ts'
 import { factsOf, inTerm, type TaskFacts, type TermStart } from '../task-facts.ts'
@@ -159,7 +161,7 @@ export class Term {
    */
   async readConfig(uncountedUntil = 0): Promise<void> {
     const node = await this.#termClient.get(this.#paths.root)
-    const config = readConfig(node?.data ?? null)
+    const config = await withStops(readConfig(node?.data ?? null), () => this.#termClient.get(this.#paths.stops))
     if (hasRate(config) && !this.#rates.isOpen) {
       const fence = transitions.fence(this.#paths, this.#number)
       await this.#rates.open(
@@ -312,12 +314,31 @@ export class Term {
   }
 
   /** Garbage-collects ended tasks, and then their deduplication keys. */
-  async collect(ended: readonly TaskFacts[]): Promise<void> {
+  async collect(due: readonly TaskFacts[]): Promise<void> {
+    for (const head of due) if (head.incomplete !== undefined) await this.#collectIncomplete(head, head.incomplete)
+    const ended = due.filter(({ incomplete }) => incomplete === undefined)
     const refused = await this.#termClient.commit(transitions.collect(this.#paths, this.#number, ended))
     if (refused !== null) await this.readTasks(ended.map(({ id }) => id))
     const withKey = ended.filter(({ dedup }) => dedup !== '')
     if (withKey.length > 0) await this.#termClient.untilApplied()
     for (const { id, dedup } of withKey) await this.#deleteKey(dedup, id)
+  }
+
+  /** Deletes the head of an incomplete job, unless a page is adding to it. */
+  async #collectIncomplete(head: TaskFacts, prefix: string): Promise<void> {
+    const lock = writerPath(this.#paths.name, head.id)
+    const writers = await this.#termClient.childrenOf(WRITERS)
+    if (writers.some((name) => `${WRITERS}/${name}~`.startsWith(`${lock}~`))) {
+      return this.state.record({ ...head, keptUntil: this.now() + COLLECT_AFTER })
+    }
+    const isDeleted = await this.#termClient.commitOptional([
+      ...transitions.collect(this.#paths, this.#number, [head]),
+      // The creation refuses the transaction if a page has taken the lock since the read.
+      { op: 'create', path: lock },
+      { op: 'delete', path: lock },
+      ...(await ledgerDeletion(this.#context.client, this.#paths, prefix)),
+    ])
+    if (!isDeleted) await this.readTask(head.id)
   }
 
   /** Deletes the node of a deduplication key, if this task was the latest that had the key. */

@@ -1,6 +1,7 @@
 import type { WorkerRecord } from '../records/worker-record.ts'
 import type { WorkerLoad } from './choose-worker.ts'
 import { Failures } from './failures.ts'
+import { LoadedJobs } from './loaded-jobs.ts'
 
 /** A successful run: the milliseconds from its start to its result, and the bytes of its input's files. */
 interface Turnaround {
@@ -27,6 +28,9 @@ interface Worker extends WorkerLoad {
   edition: number
   /** Recent failures by task name. */
   readonly failures: Map<string, Failures>
+  readonly jobs: LoadedJobs
+  /** True if it has reported that it loads the `setup` values of jobs repeatedly. */
+  readonly isCrowded: boolean
   /** The version of its znode. */
   version: number
   /** The number of tasks assigned to it. */
@@ -115,6 +119,8 @@ export class WorkerIndex {
       edition: record.edition ?? 0,
       browser: record.browser,
       failures: known?.failures ?? new Map(),
+      jobs: known?.jobs ?? new LoadedJobs(),
+      isCrowded: record.crowded === true,
       turnarounds: known?.turnarounds ?? new Map(),
       version,
       used,

@@ -3,6 +3,7 @@
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
+import { warn } from '../../client/known-options.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull } from '../../recipes/nodes.ts'
@@ -17,6 +18,7 @@ import { finishEnding } from './job-ending.ts'
 import { type JobKey, readHead } from './job-nodes.ts'
 import { JobTracker } from './job-tracker.ts'
 import { JobWriter, type QueueParts, type WriterParts, write } from './job-writer.ts'
+import { dropUnreadable } from './lost-inputs.ts'
 import type { NewJob } from './start-job.ts'
 import { WriterLock } from './writer-lock.ts'
 
@@ -80,7 +82,8 @@ async function openJob(parts: WriterParts, plan: NewJob, lock: WriterLock): Prom
     (await client.exists(paths.record(id), { watch })) !== null ||
     (await dataOrNull(client, lock.path, { watch })) === null
   for (;;) {
-    if (await lock.tryAcquire(signal)) await write(parts, { id, record: head }, plan.shared, signal)
+    const hasLock = await lock.tryAcquire(signal)
+    if (hasLock) await write(parts, { id, record: head }, plan.shared, signal)
     else await untilTrue(client, isWrittenOrFree, signal)
     const stored = await readHead(client, paths, id)
     // The holder has stopped without writing the head, or an earlier job is still being ended.
@@ -92,9 +95,13 @@ async function openJob(parts: WriterParts, plan: NewJob, lock: WriterLock): Prom
       throw new KeeperError('NodeExists', `the job ${id} has tasks of another name`, { path: 'id' })
     }
     const key = { job: id, prefix: stored.prefix }
-    if (inputs.size !== null && stored.record.nonce !== head.nonce) {
-      await inputs.compare(await new JobTracker(context, paths, key).read(), signal)
+    if (stored.record.nonce === head.nonce) return key
+    if ((stored.head.sharedDigest ?? plan.sharedDigest) !== plan.sharedDigest) {
+      warn(`the job ${id} exists with another shared value, which it keeps: use another id, or delete that job first`)
     }
+    const tracker = await new JobTracker(context, paths, key).read()
+    if (inputs.size !== null) await inputs.verify(tracker, signal)
+    if (hasLock) await dropUnreadable(context, paths, key, tracker)
     return key
   }
 }

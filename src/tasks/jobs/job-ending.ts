@@ -9,7 +9,7 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { headOf } from '../records/job-records.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { cancelledByHand } from '../transitions.ts'
-import { commit, readHead, type StoredHead, taskIds, writeHead } from './job-nodes.ts'
+import { commit, ledgerDeletion, readHead, type StoredHead, taskIds, writeHead } from './job-nodes.ts'
 
 /** How many tasks are cancelled, deleted or retried concurrently. */
 export const CHANGED_TOGETHER = 256
@@ -53,7 +53,8 @@ export async function finishEnding(client: ZnodeClient, paths: QueuePaths, job: 
     if (ids.length > 0 || (await readHead(client, paths, job))?.prefix !== stored.prefix) continue
     const { ending, ...head } = stored.head
     const { path, version } = stored
-    await commit(client, [ending === 'delete' ? { op: 'delete', path, version } : writeHead(stored, head)])
+    const ledger = await ledgerDeletion(client, paths, stored.prefix)
+    await commit(client, [ending === 'delete' ? { op: 'delete', path, version } : writeHead(stored, head), ...ledger])
   }
 }
 

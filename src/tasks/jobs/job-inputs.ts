@@ -2,11 +2,15 @@ import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { listInputs } from '../queue/copy-options.ts'
+import { CopiedInput } from '../values/copier.ts'
 import { type EncodedItem, encodeItem } from '../values/item.ts'
 import { digestOf, mix } from './input-digest.ts'
 import type { JobTracker } from './job-tracker.ts'
 
 export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
+
+const encodeInput = (index: number, value: unknown): EncodedItem =>
+  encodeItem(`inputs[${index}]`, value instanceof CopiedInput ? value.copy : value)
 
 /**
  * The inputs of one `map` call. An input is read once, and is kept until it is known to be stored.
@@ -21,6 +25,7 @@ export class JobInputs {
   phase: 'standby' | 'comparing' | 'adding' = 'adding'
   readonly #job: string
   readonly #source: Inputs
+  #isStored: (index: number) => boolean = () => false
   readonly #digests: number[] = []
   #iterator: Iterator<unknown> | AsyncIterator<unknown> | null = null
   /** The pending step of an async iterator. It may outlast a session. */
@@ -86,14 +91,19 @@ export class JobInputs {
       this.#iterator = null
       return
     }
-    const item = encodeItem(`inputs[${this.count}]`, value)
+    const item = encodeInput(this.count, value)
     const index = this.#digests.push(digestOf(item)) - 1
-    this.unstored.set(index, { value, item })
+    if (!this.#isStored(index)) this.unstored.set(index, { value, item })
   }
 
   /** Returns the digest of inputs that have been read. */
   digest(first: number, count: number): string {
     return (this.#digests.slice(first, first + count).reduce(mix, 0) >>> 0).toString(36)
+  }
+
+  /** Reads inputs of a collection once more. */
+  reread(first: number, count: number): EncodedItem[] {
+    return (this.#source as unknown[]).slice(first, first + count).map((value, at) => encodeInput(first + at, value))
   }
 
   markStored(first: number, count: number): void {
@@ -102,14 +112,21 @@ export class JobInputs {
 
   /**
    * Reads as many inputs as the job has stored, and rejects with NodeExists if they differ from the
-   * stored ones. It does not read an iterator if the job is complete.
+   * stored ones. It does not read an iterator if the job is complete. `isStored` selects the
+   * inputs that need not be kept.
    */
-  async compare({ head, tasks }: JobTracker, signal: AbortSignal | undefined): Promise<void> {
+  async compare(
+    { head, tasks }: JobTracker,
+    signal: AbortSignal | undefined,
+    isStored: (index: number) => boolean = () => true,
+  ): Promise<void> {
     if (head.total !== null) {
       if (this.size === null || head.hasDigests !== true) return
       if (this.size !== head.total) throw this.#differs(`it has ${head.total}, and this call ${this.size}`)
     }
     this.phase = 'comparing'
+    this.#isStored = isStored
+    for (const index of this.unstored.keys()) if (isStored(index)) this.unstored.delete(index)
     for (const { range, digest } of [...tasks.values()].sort((a, b) => a.range.first - b.range.first)) {
       const { first, count } = range
       const isRead = await this.reach(first + count - 1, signal)
@@ -117,9 +134,13 @@ export class JobInputs {
       if (digest !== null && digest !== this.digest(first, count)) {
         throw this.#differs(`${count === 1 ? '' : `one of the ${count} from `}inputs[${first}] differs`)
       }
-      this.markStored(first, count)
     }
     this.phase = 'adding'
+  }
+
+  /** Like `compare`, but leaves a collection unread, since any input may still have to be stored. */
+  verify(tracker: JobTracker, signal: AbortSignal | undefined): Promise<void> {
+    return new JobInputs(this.#job, this.#source).compare(tracker, signal)
   }
 
   #differs(how: string): KeeperError {

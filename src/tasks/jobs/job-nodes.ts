@@ -26,6 +26,20 @@ export async function taskIds(client: ZnodeClient, paths: QueuePaths, prefix: st
   return lists.flatMap((ids) => ids.filter((id) => id.startsWith(prefix)))
 }
 
+/**
+ * Returns the path of one node of a job's ledger. These nodes are children of the queue's root,
+ * where every release deletes them with the queue.
+ */
+export const ledgerPath = (paths: QueuePaths, prefix: string, n: number | ''): string => `${paths.root}/+${prefix}${n}`
+
+/** Resolves with the operations that delete all nodes of a job's ledger. */
+export async function ledgerDeletion(client: ZnodeClient, paths: QueuePaths, prefix: string): Promise<Op[]> {
+  const nodes = (await childrenOf(client, paths.root)).map((name) => `${paths.root}/${name}`)
+  return nodes
+    .filter((path) => path.replace(/\d+$/, '') === ledgerPath(paths, prefix, ''))
+    .map((path) => ({ op: 'delete', path }))
+}
+
 export interface StoredHead {
   readonly path: string
   readonly version: number
@@ -61,7 +75,10 @@ export async function liveHead(client: ZnodeClient, paths: QueuePaths, { job, pr
   return stored
 }
 
-/** Updates the job's metadata with a compare-and-set loop. Rejects like `liveHead`. */
+/**
+ * Updates the job's metadata with a compare-and-set loop. The transaction that records the total
+ * also deletes the job's ledger. Rejects like `liveHead`.
+ */
 export async function rewriteHead(
   client: ZnodeClient,
   paths: QueuePaths,
@@ -71,8 +88,9 @@ export async function rewriteHead(
   for (;;) {
     const stored = await liveHead(client, paths, key)
     const head = change(stored.head)
-    if (JSON.stringify(head) === JSON.stringify(stored.head) || (await commit(client, [writeHead(stored, head)])))
-      return
+    if (JSON.stringify(head) === JSON.stringify(stored.head)) return
+    const ledger = head.total === stored.head.total ? [] : await ledgerDeletion(client, paths, key.prefix)
+    if (await commit(client, [writeHead(stored, head), ...ledger])) return
   }
 }
 

@@ -19,6 +19,7 @@ import { OnlyHere } from './only-here.ts'
 export type JobTask = JobPart & {
   readonly id: string
   readonly record: TaskRecord
+  readonly version: number
   /** The files of its input, or of its result if it is done. */
   readonly files: readonly FilePart[]
   /** True if it is done, and has kept its input. */
@@ -211,11 +212,11 @@ export class JobTracker {
       if (known !== undefined) this.#count(known.record, -known.owned)
       this.tasks.delete(id)
       this.#onlyHere?.set(id, 0, [])
-      if (record === null) return
+      if (node === null || record === null) return
       const part = entryOf(id, record)
       if (!isJobPart(part)) return
       const files = filesOf(record.value)
-      const task = { ...part, id, record, files, canRerun: record.input !== undefined }
+      const task = { ...part, id, record, version: node.stat.version, files, canRerun: record.input !== undefined }
       if (record.state !== 'cancelled')
         this.#onlyHere?.set(id, part.owned, record.state === 'done' ? files : [...files, ...this.#sharedFiles])
       this.tasks.set(id, { ...task, record: { ...record, value: NO_VALUE, input: undefined } })

@@ -1,10 +1,9 @@
 // Adds the missing inputs of a job as tasks, within one session and under the job's WriterLock.
 
 import { fromUtf8 } from '../../base/bytes.ts'
-import { hasCode } from '../../base/errors.ts'
-import { abortError, unlessAborted } from '../../client/abort.ts'
+import { hasCode, type KeeperError } from '../../base/errors.ts'
+import { abortError } from '../../client/abort.ts'
 import { warn } from '../../client/known-options.ts'
-import { sleep } from '../../recipes/deadline.ts'
 import { untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull } from '../../recipes/nodes.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
@@ -20,7 +19,7 @@ import { NO_INPUT_LABEL, requireFilesLabel, requirePacksLabel } from '../records
 import { DELETED, idOfRange, recordOfItems, recordOfRange, withDigest } from '../records/job-records.ts'
 import { limitsOf, limitsStarts } from '../records/queue-config.ts'
 import type { TaskRecord } from '../records/task-record.ts'
-import { QueueFullError, TaskCancelledError } from '../task-error.ts'
+import { JobIncompleteError, TaskCancelledError } from '../task-error.ts'
 import { endedRecord } from '../transitions.ts'
 import { storeFor } from '../values/files.ts'
 import { decodeItem, type EncodedItem, itemOf } from '../values/item.ts'
@@ -29,8 +28,10 @@ import { mayPack } from './batch-values.ts'
 import { Batcher, fitsPack, type InputBatch, needsPack } from './batcher.ts'
 import type { InputCopies } from './input-copies.ts'
 import type { JobInputs } from './job-inputs.ts'
+import { JobLedger } from './job-ledger.ts'
 import { type JobKey, noJob, readHead, rewriteHead } from './job-nodes.ts'
 import { JobTracker } from './job-tracker.ts'
+import { strandedTasks } from './lost-inputs.ts'
 
 /** The parts of a TaskQueue that its jobs use. */
 export interface QueueParts {
@@ -66,8 +67,6 @@ const SINGLES_MIN = 16
 /** Backpressure: no further input is read while this many writes, or bytes, are in flight. */
 const WRITES_MAX = 32
 const BYTES_MAX: number = 128 * 1024 * 1024
-/** The pause before a full queue is tried again, in milliseconds. */
-const FULL_PAUSE = 500
 /** Without `readAhead`, an iterator causes a warning when it is this many inputs ahead. */
 const WARN_AHEAD = 100_000
 
@@ -81,15 +80,7 @@ export async function write(
   value: OutgoingValue | null,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  for (;;) {
-    try {
-      await unlessAborted(capacity.admitTask(given.id), signal)
-      break
-    } catch (error) {
-      if (!(error instanceof QueueFullError)) throw error
-      await sleep(context.clock, FULL_PAUSE, signal)
-    }
-  }
+  await capacity.untilAdmitted(given.id, signal)
   const task = { ...given, dedup: null, joinsSameId: true }
   const { record } = task
   if (value === null || value.files.length === 0) {
@@ -107,6 +98,10 @@ export async function write(
   })
 }
 
+/** True for the errors by which the file store reports a file that is unreadable or too large. */
+const isUnreadable = (error: unknown): error is KeeperError =>
+  hasCode(error, 'BadArguments', 'TooLarge') && error.path === 'inputs'
+
 /** `parts.context` must be pinned to the session that holds the lock. */
 export class JobWriter {
   readonly #parts: WriterParts
@@ -118,6 +113,8 @@ export class JobWriter {
   readonly #news = new WakeSignal()
   readonly #batcher: Batcher
   readonly #tracker: JobTracker
+  readonly #ledger: JobLedger
+  #isFollowing = false
   /** The head's version at the start. A cancellation changes it, and so refuses later writes. */
   #headVersion = 0
   /** The writes in flight, and the bytes of their inputs. */
@@ -135,7 +132,9 @@ export class JobWriter {
     this.#batcher = new Batcher(parts.context.clock, (batch) => this.#start(batch))
     this.#tracker = new JobTracker(parts.context, parts.paths, key, ({ owned }) => {
       this.#ended += owned
+      if (this.#isFollowing) parts.capacity.taskEnded()
     })
+    this.#ledger = new JobLedger(parts.paths, key)
   }
 
   /** Resolves when all inputs are stored, and their number is recorded in the head. */
@@ -158,14 +157,16 @@ export class JobWriter {
     const { inputs } = this.#plan
     const tracker = this.#tracker
     await tracker.read()
-    if (tracker.head.total !== null) return inputs.compare(tracker, this.#signal)
+    if (tracker.head.total !== null) return inputs.compare(tracker, this.#signal).then(() => this.#storeStranded())
     if (tracker.head.cancelled !== undefined) throw noJob(this.#key.job)
     this.#headVersion = tracker.headVersion
     this.#untilHeadChanges().catch((error: unknown) => this.#fail(error))
     try {
-      await inputs.compare(tracker, this.#signal)
+      await this.#ledger.read(this.#parts.context.client, tracker)
+      await inputs.compare(tracker, this.#signal, this.#ledger.has)
       // This also counts the items whose results the queue has already deleted.
-      this.#ended = inputs.count - inputs.unstored.size - tracker.progress.open
+      this.#ended = this.#ledger.size - tracker.progress.open
+      await this.#storeStranded()
       await this.#readAll()
     } catch (error) {
       // The inputs before a bad one are still added.
@@ -174,6 +175,20 @@ export class JobWriter {
     this.#batcher.flush()
     while (this.#writes > 0) await this.#news.wait()
     if (this.#failure !== null) throw this.#failure.error
+    // While this page was away, another call has dropped unreadable items without adding them again.
+    if (this.#ledger.size < inputs.count) throw new JobIncompleteError(this.#key.job)
+  }
+
+  /** Gives this call's files to the tasks whose own are only on absent devices. */
+  async #storeStranded(): Promise<void> {
+    const { inputs } = this.#plan
+    if (inputs.size === null || this.#tracker.head.hasDigests !== true) return
+    for (const { id, record, range, version } of await strandedTasks(this.#parts.context, this.#tracker)) {
+      const value = this.#valueOf({ first: range.first, items: inputs.reread(range.first, range.count), isPack: true })
+      await write(this.#parts, { id, record, replaces: version }, value, this.#signal).catch((error: unknown) => {
+        if (!isUnreadable(error)) throw error
+      })
+    }
   }
 
   /** Rejects when the job is cancelled or deleted, or the session ends. */
@@ -205,7 +220,7 @@ export class JobWriter {
     const itemsMax = batches && valueLimit.spills && !hasLimits ? Math.floor(readAhead / singles) : 1
     const writesMax = limitsOf(config, single.group).ordered === true ? 1 : WRITES_MAX
     let warnsAt = this.#plan.readAhead === undefined && inputs.size === null ? WARN_AHEAD : Number.POSITIVE_INFINITY
-    if (Number.isFinite(readAhead)) this.#followWorkers()
+    if (Number.isFinite(readAhead) || config.maxPending !== undefined) this.#followWorkers()
     for (let [index = inputs.count] = inputs.unstored.keys(); ; index++) {
       const isAhead = (): boolean => index === inputs.count && index !== inputs.size && index - this.#ended >= readAhead
       while (!this.#signal.aborted && (this.#writes >= writesMax || this.#bytes > BYTES_MAX || isAhead())) {
@@ -229,6 +244,7 @@ export class JobWriter {
   }
 
   #followWorkers(): void {
+    this.#isFollowing = true
     this.#tracker.follow(this.#signal, () => this.#news.wake()).catch((error: unknown) => this.#fail(error))
   }
 
@@ -298,15 +314,18 @@ export class JobWriter {
     const signal = AbortSignal.any([this.#signal])
     try {
       const record = withDigest({ ...plain, requires }, inputs.digest(first, count))
-      await write(this.#parts, { ...task, record }, value, signal)
+      await this.#ledger.record(first, count, (op) =>
+        write(this.#parts, { ...task, record, also: [op] }, value, signal),
+      )
     } catch (error) {
-      // The file store reports so that a file cannot be read, or is too large.
-      if (!hasCode(error, 'BadArguments', 'TooLarge') || error.path !== 'inputs') throw error
+      if (!isUnreadable(error)) throw error
       if (count > 1) return this.#storeHalves(batch)
       const failure = { name: 'UnreadableInput', message: error.message, code: error.code }
       const record = endedRecord({ ...plain, requires: { ...requires, [NO_INPUT_LABEL]: true } }, failure)
-      const also = [{ op: 'create', path: this.#parts.paths.deadLetter(task.id) } as const]
-      await write(this.#parts, { ...task, record, also }, null, signal)
+      const letter = { op: 'create', path: this.#parts.paths.deadLetter(task.id) } as const
+      await this.#ledger.record(first, 1, (op) =>
+        write(this.#parts, { ...task, record, also: [letter, op] }, null, signal),
+      )
     }
     inputs.markStored(first, count)
   }

@@ -1,6 +1,6 @@
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { refuse } from '../../client/arguments.ts'
-import type { WrongNames } from '../../client/known-options.ts'
+import { type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { nonce } from '../../recipes/context.ts'
 import type { Job, MapOptions } from '../job-types.ts'
@@ -10,8 +10,12 @@ import { checkWaitForCopy, newRecord } from '../queue/new-task.ts'
 import { requireFilesLabel, requireRevisionLabel } from '../records/capabilities.ts'
 import { asHead } from '../records/job-records.ts'
 import type { TaskRecord } from '../records/task-record.ts'
+import type { AddOptions } from '../task-types.ts'
+import { encodeItem } from '../values/item.ts'
 import { type OutgoingValue, toOutgoing } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
+import { digestOf } from './input-digest.ts'
+import { StoredJob } from './job.ts'
 import { type Inputs, JobInputs } from './job-inputs.ts'
 import type { JobPlan, QueueParts } from './job-writer.ts'
 
@@ -59,6 +63,7 @@ export async function startJob<Out>(
 export interface NewJob extends JobPlan {
   readonly head: TaskRecord
   readonly shared: OutgoingValue
+  readonly sharedDigest: number | undefined
   readonly keepAwake: boolean
 }
 
@@ -77,6 +82,11 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
     requires,
     group,
   } = checkWait(options, MAP)
+  if ((options as AddOptions).after !== undefined) {
+    warnOnce(
+      'map has no option after: add a task with after, and start the job in its handler, as "Steps" in jobs.md shows',
+    )
+  }
   const isIterable =
     typeof inputs === 'object' && inputs !== null && (Symbol.iterator in inputs || Symbol.asyncIterator in inputs)
   if (!isIterable) throw refuse('inputs', 'must be a list, or another iterable or async iterable')
@@ -102,9 +112,23 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
   const item = newRecord(name, NO_VALUE, `${series}-0`, terms, context.files?.browser)
   const needs = requireRevisionLabel(shared.files.length > 0 ? requireFilesLabel(item.requires) : item.requires)
   const single = { ...item, retention, requires: needs, readsPacks: true }
+  const sharedDigest = options.id === undefined ? undefined : digestOf(encodeItem('shared', options.shared, false))
   const head = asHead(
     { ...newRecord(name, NO_VALUE, series, { waitForCopy }), retention },
-    { name, total: null, hasDigests: true },
+    { name, total: null, hasDigests: true, hasLedger: true, sharedDigest },
   )
-  return { id, inputs: new JobInputs(id, inputs), single, head, shared, batches, readAhead, keepAwake, signal }
+  // A job that can be resumed must get the same inputs again, so it reads another job in order.
+  const source = inputs instanceof StoredJob && options.id !== undefined ? inputs.results({ ordered: true }) : inputs
+  return {
+    id,
+    inputs: new JobInputs(id, source),
+    single,
+    head,
+    shared,
+    sharedDigest,
+    batches,
+    readAhead,
+    keepAwake,
+    signal,
+  }
 }

@@ -1,4 +1,7 @@
-import { fromUtf8 } from '../../base/bytes.ts'
+import { EMPTY, fromUtf8 } from '../../base/bytes.ts'
+import { unlessAborted } from '../../client/abort.ts'
+import type { ZnodeClient } from '../../client/api.ts'
+import { warnOnce } from '../../client/known-options.ts'
 import type { NodeData } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import type { QueueStats } from '../dispatcher/state.ts'
@@ -6,6 +9,7 @@ import { ensureQueue, findBuckets, readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { type QueueConfig, readConfig } from '../records/queue-config.ts'
+import { encodeStops, KNOWS_STOPS, withStops } from '../records/stop-settings.ts'
 import { QueueFullError } from '../task-error.ts'
 
 /** The statistics of a queue that has none yet. */
@@ -46,6 +50,15 @@ export function publishedIn(node: NodeData | null): Published {
   return { stats: { ...NO_STATS, ...stats }, upTo, version }
 }
 
+/** Warns if the queue has a setting that its current dispatcher ignores. */
+export async function warnOfOldLeader(client: ZnodeClient, paths: QueuePaths, config: QueueConfig): Promise<void> {
+  const lead = encodeStops(config) === '' ? null : await readNode(client, paths.lead)
+  if (lead !== null && !fromUtf8(lead.data ?? EMPTY).endsWith(KNOWS_STOPS))
+    warnOnce(
+      `stopOnFailure has no effect in the queue ${paths.name} while Tabkeeper 0.5 or older leads: reload all pages`,
+    )
+}
+
 /** How long the configuration and the statistics are cached, in milliseconds. */
 const READ_EVERY = 500
 
@@ -69,6 +82,9 @@ export class QueueCapacity {
   #added = 0
   /** The version of the last statistics that were read. */
   #published: number | undefined
+  /** Counts the calls of `taskEnded`, which wakes the first of `#waiting`. */
+  #ends = 0
+  readonly #waiting = new Set<() => void>()
 
   constructor(context: QueueContext, paths: QueuePaths) {
     this.#context = context
@@ -98,6 +114,37 @@ export class QueueCapacity {
     this.#added++
   }
 
+  /** Like `admitTask`, but waits while the queue is full. */
+  async untilAdmitted(id: string, signal: AbortSignal | undefined): Promise<void> {
+    for (;;) {
+      const ends = this.#ends
+      try {
+        return await unlessAborted(this.admitTask(id), signal)
+      } catch (error) {
+        if (!(error instanceof QueueFullError)) throw error
+      }
+      if (ends !== this.#ends) continue
+      let wake = (): void => undefined
+      const room = new Promise<void>((resolve) => {
+        wake = resolve
+      })
+      this.#waiting.add(wake)
+      const stopTimer = this.#context.clock.after(READ_EVERY, wake)
+      await unlessAborted(room, signal).finally(() => {
+        stopTimer()
+        this.#waiting.delete(wake)
+      })
+    }
+  }
+
+  /** Makes room for one task before the next statistics show that an admitted one has ended. */
+  taskEnded(): void {
+    this.#ends++
+    this.#added = Math.max(this.#added - 1, -this.#pending)
+    const [wake] = this.#waiting
+    if (wake !== undefined && this.#waiting.delete(wake)) wake()
+  }
+
   async #read(): Promise<void> {
     const { client } = this.#context
     const node = await readNode(client, this.#paths.root)
@@ -106,7 +153,8 @@ export class QueueCapacity {
     if (node === null) await ensureQueue(client, this.#paths)
     // Learn which buckets (parent nodes of tasks) exist, so that writes need not create them.
     await findBuckets(client, this.#paths)
-    this.config = readConfig(node?.data ?? null)
+    this.config = await withStops(readConfig(node?.data ?? null), () => readNode(client, this.#paths.stops))
+    await warnOfOldLeader(client, this.#paths, this.config)
     const { maxPending } = this.config
     this.#max = maxPending ?? Number.POSITIVE_INFINITY
     if (maxPending === undefined) return

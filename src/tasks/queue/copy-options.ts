@@ -34,10 +34,14 @@ export function copyTask<T>(task: T): T {
 
 /**
  * Copies a collection that has a size, such as a Set or a live FileList, into an array. Any other
- * value is returned unchanged.
+ * value is returned unchanged. An iterator that is not built in may reuse an element, so each one
+ * becomes a CopiedInput.
  */
 export function listInputs<T>(inputs: Iterable<T> | AsyncIterable<T>): Iterable<T> | AsyncIterable<T> {
   if (typeof inputs !== 'object' || inputs === null || Symbol.asyncIterator in inputs) return inputs
   const { length, size = length } = inputs as { readonly length?: unknown; readonly size?: unknown }
-  return Number.isFinite(size) && Symbol.iterator in inputs ? [...inputs] : inputs
+  if (!Number.isFinite(size) || !(Symbol.iterator in inputs)) return inputs
+  const iterator = inputs[Symbol.iterator]()
+  const isBuiltIn = / \w+ Iterator]$/.test(Object.prototype.toString.call(iterator))
+  return Array.from({ [Symbol.iterator]: () => iterator }, (one) => (isBuiltIn ? one : (new CopiedInput(one) as T)))
 }

@@ -178,7 +178,7 @@ export class FileSubmitter {
     const end = sessionEnd(session.client)
     if (end !== null) throw end
     adding.mayBeWritten = true
-    const id = await submitGuarded(session, this.#paths, { ...task, record, also })
+    const id = await submitGuarded(session, this.#paths, { ...task, record, also: [...also, ...(task.also ?? [])] })
     // Mark the files as used by a task. If the task has joined an existing one after all, nothing
     // uses them, and the periodic file maintenance deletes them.
     for (const file of files) file.named()

@@ -27,7 +27,9 @@ export interface GuardedTask {
   readonly joinsSameId: boolean
   /** The version that the records in `after` must have. Another one counts as a missing record. */
   readonly afterVersion?: number
-  /** The operations that register the task as a user of its files. */
+  /** Overwrites this version of the same task instead of adding it. A newer version stays. */
+  readonly replaces?: number
+  /** Further operations, such as those that register the task as a user of its files. */
   readonly also?: readonly Op[]
 }
 
@@ -85,7 +87,12 @@ export async function submitGuarded(
     if ('join' in plan) return plan.join
     let failed: FailedOp | null
     try {
-      const ops = [...checks, submit(paths, id, encodeRecord(plan.record)), ...plan.ops, ...also]
+      const data = encodeRecord(plan.record)
+      const own: Op =
+        task.replaces === undefined
+          ? submit(paths, id, data)
+          : { op: 'setData', path: paths.record(id), data, version: task.replaces }
+      const ops = [...checks, own, ...plan.ops, ...also]
       const write = () => {
         // Creates missing parent nodes. These requests are executed before the `multi`.
         needBuckets(client, [paths.record(id), ...(task.dedup === null ? [] : [paths.key(record.dedup)])])

@@ -4,6 +4,7 @@ import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkCallback, checkWait } from '../../recipes/arguments.ts'
 import { checkInteger, checkLabels, checkNumber, checkTaskName, checkWord } from '../names.ts'
+import { withDebounce } from '../records/call-order.ts'
 import { markNonce } from '../records/capabilities.ts'
 import { withCopyWait } from '../records/copy-terms.ts'
 import { checkRetry } from '../records/retry-policy.ts'
@@ -133,7 +134,7 @@ export const newRecord = (
   name: checkTaskName('name', name),
   // COMPAT(0.3): `markNonce` appends a `+`. It tells workers of release 0.3 that this page can read
   // results other than plain JSON. Remove when 0.3 is refused.
-  nonce: markNonce(withCopyWait(nonce, checkWaitForCopy(options))),
+  nonce: markNonce(withCopyWait(withDebounce(nonce, options.dedup?.mode === 'debounce'), checkWaitForCopy(options))),
   priority: checkInteger('priority', options.priority ?? 0, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
   delay: checkNumber('delay', options.delay ?? 0, 0, DAYS_3650),
   attempt: 0,
@@ -143,7 +144,7 @@ export const newRecord = (
   maxCrashes: checkInteger('maxCrashes', options.maxCrashes ?? 3, 0, 1_000_000),
   timeout: checkNumber('timeout', options.timeout ?? 0, 0, DAYS_3650),
   requires: checkLabels('requires', options.requires ?? {}),
-  group: options.group === undefined ? '' : checkWord('group', options.group),
+  group: options.group === undefined ? '' : checkTaskName('group', options.group),
   runAt: runAtOf(options),
   expires: checkNumber('expires', options.expires ?? 0, 0, DAYS_3650),
   after: checkAfter(options.after),

@@ -3,6 +3,7 @@
 // have failed permanently. `untilAnswered` retries a request after each connection loss.
 import { hasCode } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
+import type { Op } from '../../client/api.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { sleep, type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { untilChange } from '../../recipes/node-change.ts'
@@ -23,10 +24,11 @@ import {
   readConfig,
 } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
+import { encodeStops, withStops } from '../records/stop-settings.ts'
 import { readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
 import type { TaskReport } from '../task-types.ts'
 import { inputsVersion } from './adding-jobs.ts'
-import { publishedIn, readStats } from './capacity.ts'
+import { publishedIn, readStats, warnOfOldLeader } from './capacity.ts'
 import { deleteQueue } from './delete-queue.ts'
 import { eventTargetOf, type QueueEventTarget } from './queue-event-target.ts'
 import { type QueueEvent, queueEvents } from './queue-events.ts'
@@ -35,6 +37,7 @@ import { dropSchedule, type ScheduleInfo, schedulesOf } from './schedules.ts'
 import { StoredTask } from './task-handle.ts'
 import { listTasks, readTasks } from './task-list.ts'
 import { checkQuery, type TaskQuery } from './task-query.ts'
+import { QueueFacts } from './task-report.ts'
 
 /** A task that has failed permanently. The queue keeps its input, so that it can be retried. */
 export interface DeadLetter {
@@ -71,8 +74,7 @@ export abstract class QueueAdmin extends Opaque {
 
   /** Resolves with the queue's current limits. */
   async config(): Promise<QueueConfig> {
-    const { client } = this.#context
-    return readConfig((await readNode(client, this.#paths.root))?.data ?? null)
+    return new QueueFacts(this.#context, this.#paths).config()
   }
 
   /**
@@ -95,18 +97,25 @@ export abstract class QueueAdmin extends Opaque {
     await ensureQueue(client, this.#paths)
     for (;;) {
       const { data, stat } = await untilAnswered(client, () => client.getData(this.#paths.root))
-      const given = Object.entries({ ...readConfig(data), ...change }).filter(([, value]) => value !== undefined)
+      const { root, stops: path } = this.#paths
+      const stops = await readNode(client, path)
+      const current = await withStops(readConfig(data), async () => stops)
+      const given = Object.entries({ ...current, ...change }).filter(([, value]) => value !== undefined)
       const next = checkConfig(Object.fromEntries(given))
       try {
         const { version } = stat
         // After a lost reply the write is retried. If the first write was applied, the retry fails
         // with BadVersion, and the loop writes the same configuration again.
-        const write = () => client.setData(this.#paths.root, encodeConfig(next), { version })
-        const { mzxid } = await untilAnswered(client, write)
+        const ops: Op[] = [{ op: 'setData', path: root, data: encodeConfig(next), version }]
+        const names = encodeStops(next)
+        if (stops !== null || names !== '') ops.push({ op: stops === null ? 'create' : 'setData', path, data: names })
+        const [written] = await untilAnswered(client, () => client.multi(ops))
+        await warnOfOldLeader(client, this.#paths, next)
         // A worker may have a short-lived right to start tasks without asking the dispatcher, and
         // so without regard to the new limits. Wait until all such rights have ended, so that the
         // limits are in force when this call resolves.
-        if (hasLimits(next)) await untilRightsEnd(this.#context, this.#paths, mzxid)
+        if (hasLimits(next) && written?.op === 'setData')
+          await untilRightsEnd(this.#context, this.#paths, written.stat.mzxid)
         return next
       } catch (error) {
         if (!hasCode(error, 'BadVersion')) throw error

@@ -33,6 +33,7 @@ import { fetchValue, missingFileMessage, type TransferOptions } from '../values/
 import { previewOf } from '../values/preview.ts'
 import { fromValue, UnfetchedValue, type Value } from '../values/value.ts'
 import { keyHolder } from './deduplication.ts'
+import { deleteTask } from './delete-task.ts'
 import { checkOnProgress } from './new-task.ts'
 import { copyResult } from './result-copies.ts'
 import { QueueFacts, reportOf } from './task-report.ts'
@@ -124,7 +125,8 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   async state(): Promise<TaskState> {
-    return (await this.report()).state
+    const { record, stat } = await this.#read()
+    return (await reportOf(this.#context, this.#paths, this.id, record, stat, undefined, false)).state
   }
 
   async report(): Promise<TaskReport> {
@@ -171,6 +173,13 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
       ({ state }) => state === 'cancelled',
     )
     return cancelled ? 'cancelled' : 'already-finished'
+  }
+
+  async delete(options: WaitOptions = {}): Promise<boolean> {
+    using wait = waitSignal(this.#context.clock, options)
+    const isDeleted = await unlessAborted(deleteTask(this.#context, this.#paths, this.id, wait.signal), wait.signal)
+    savedResults.delete(this)
+    return isDeleted
   }
 
   /**

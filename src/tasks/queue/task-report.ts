@@ -5,6 +5,7 @@ import type { SessionId } from '../../base/ids.ts'
 import type { Stat, ZnodeClient } from '../../client/api.ts'
 import { childrenOf } from '../../recipes/nodes.ts'
 import { isSuitable } from '../dispatcher/choose-worker.ts'
+import { OrderedGroups } from '../dispatcher/ordered-groups.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
@@ -20,10 +21,11 @@ import { lacksFiles } from '../records/file-wait.ts'
 import { entryOf, isJobPart, JOB_OPEN } from '../records/job-records.ts'
 import { limitsOf, type QueueConfig, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
+import { withStops } from '../records/stop-settings.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { isGuest, isKeptFromGuests, isUnfit, KEPT_FROM_GUESTS } from '../records/unfit.ts'
 import { readWorker, type WorkerRecord } from '../records/worker-record.ts'
-import { awaited, dueAt, inTerm } from '../task-facts.ts'
+import { awaited, dueAt, inTerm, type TaskFacts } from '../task-facts.ts'
 import type { TaskReport, TaskState } from '../task-types.ts'
 import { isPrefetched } from '../transitions.ts'
 import { holdersOf, unreachableFile } from '../values/file-holders.ts'
@@ -31,13 +33,14 @@ import type { FilePart } from '../values/file-part.ts'
 import { filesOf } from '../values/file-part.ts'
 import { missingFileMessage, partsOf } from '../values/files.ts'
 import { displayPart, hasFiles } from '../values/value.ts'
+import { allFacts } from './all-facts.ts'
 import { dispatcherTime } from './dispatcher-time.ts'
 import { isAwaited } from './wait-for-end.ts'
 
 /**
  * Builds a task's report. The record of an unfinished task only says `wait`, so this also reads the
  * leases, the workers, the configuration and the task's dependencies to find its state and the
- * reason for it.
+ * reason for it. Without `namesBlocker`, it does not read the other tasks of an ordered group.
  */
 export async function reportOf(
   context: QueueContext,
@@ -46,6 +49,7 @@ export async function reportOf(
   record: TaskRecord,
   stat: Stat,
   facts: QueueFacts = new QueueFacts(context, paths),
+  namesBlocker = true,
 ): Promise<TaskReport> {
   const { client } = context
   const open = !isTerminal(record)
@@ -72,8 +76,10 @@ export async function reportOf(
     const head = readRecord((await read(paths.record(entry.range.job)))?.data ?? null)
     if (head !== null) needed.push(...filesOf(head.value))
   }
+  const config = waits ? await facts.config() : {}
   const { state, reason } = stateOf(record, {
-    config: waits ? await facts.config() : {},
+    config,
+    blocker: namesBlocker && limitsOf(config, record.group).ordered ? (await facts.blockers())(id) : null,
     isDispatched: waits ? await facts.isDispatched() : true,
     workers: waits ? await facts.workers() : [],
     lease,
@@ -101,6 +107,8 @@ export async function reportOf(
 /** Everything besides its record that determines a task's state and the reason for it. */
 interface TaskConditions {
   readonly config: QueueConfig
+  /** The task behind which it waits in an ordered group. */
+  readonly blocker?: TaskFacts | null
   /** True if the queue has an active dispatcher. */
   readonly isDispatched: boolean
   readonly workers: readonly KnownWorker[]
@@ -185,9 +193,12 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
 }
 
 /** Explains why a task that is due has not started. The first obstacle that applies is reported. */
-function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaitedBy }: TaskConditions): string {
+function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaitedBy, blocker }: TaskConditions): string {
   if (!isDispatched) return 'no dispatcher is in charge of this queue now'
   if (config.paused === true) return 'the queue is paused'
+  if (blocker?.state === 'failed')
+    return `its group has stopped at ${blocker.id}, which has failed: retry or delete that task`
+  if (blocker) return `waits for its turn behind ${blocker.id} in its ordered group`
   const named = workers.filter(({ names }) => names.includes(record.name))
   if (isKeptFromGuests(record.unfit) && named.every(isGuest)) return KEPT_FROM_GUESTS
   if (named.length === 0) return `no worker has a handler for ${record.name}`
@@ -243,6 +254,8 @@ export class QueueFacts {
   readonly workers: () => Promise<readonly KnownWorker[]>
   readonly config: () => Promise<QueueConfig>
   readonly isDispatched: () => Promise<boolean>
+  /** Finds the task behind which another waits in its ordered group. This reads all tasks. */
+  readonly blockers: () => Promise<(id: string) => TaskFacts | null>
   /** The time by the dispatcher's clock. */
   readonly time: () => ReturnType<typeof dispatcherTime>
 
@@ -251,7 +264,10 @@ export class QueueFacts {
     const read = (path: string) => readNode(client, path)
     this.leases = once(() => leasesOf(client, paths))
     this.workers = once(() => workersOf(client, paths))
-    this.config = once(async () => readConfig((await read(paths.root))?.data ?? null))
+    this.config = once(async () =>
+      withStops(readConfig((await read(paths.root))?.data ?? null), () => read(paths.stops)),
+    )
+    this.blockers = once(() => blockersIn(client, paths, this))
     this.isDispatched = once(async () => (await read(paths.lead)) !== null)
     this.time = once(() => dispatcherTime(context, paths))
   }
@@ -262,6 +278,23 @@ function once<T>(read: () => Promise<T>): () => Promise<T> {
   return () => {
     reading ??= read()
     return reading
+  }
+}
+
+async function blockersIn(
+  client: ZnodeClient,
+  paths: QueuePaths,
+  facts: QueueFacts,
+): ReturnType<QueueFacts['blockers']> {
+  const tasks = await allFacts(client, paths)
+  const groups = new OrderedGroups(await facts.config(), (id) => tasks.get(id) ?? null)
+  const open = [...tasks.values()].filter(({ state }) => state === 'wait')
+  const now = open.some(({ joinsWhenDue }) => joinsWhenDue) ? (await facts.time()).now : 0
+  for (const task of tasks.values()) groups.put(task, now)
+  const begun = new Map(open.filter(({ hasBegun }) => hasBegun).map((task) => [task.group, task]))
+  return (id) => {
+    const task = tasks.get(id)
+    return task === undefined || task.hasBegun ? null : (groups.blockerOf(task) ?? begun.get(task.group) ?? null)
   }
 }
 

@@ -7,7 +7,7 @@
 
 /**
  * Appends to the nonce the sequence number of the call that adds the task, counted from 0 for each
- * queue object.
+ * queue of a keeper.
  */
 export const nonceOfCall = (nonce: string, call: number): string => `${nonce}-${call.toString(36)}`
 
@@ -20,3 +20,9 @@ export function callOf(nonce: string): number {
   // `parseInt` stops at the trailing `+` that `markNonce` (capabilities.ts) appends.
   return cut < 0 ? 0 : Number.parseInt(nonce.slice(cut + 1), 36) || 0
 }
+
+/** Appends `~` to the random part of the nonce of a task whose delay is a debounce. */
+export const withDebounce = (nonce: string, isDebounced: boolean): string =>
+  isDebounced ? nonce.replace(/-|$/, '~$&') : nonce
+
+export const hasDebounce = (nonce: string): boolean => nonce.includes('~')

@@ -37,6 +37,10 @@ export interface JobState {
   readonly total: number | null
   /** True if the tasks have digests of their inputs. Release 0.4 wrote none. */
   readonly hasDigests?: boolean
+  /** True if the job has had a ledger from its start: see job-ledger.ts. */
+  readonly hasLedger?: boolean
+  /** The digest of `shared`, if the job was given an id. Releases before 0.6 wrote none. */
+  readonly sharedDigest?: number | undefined
   /** The reason for the cancellation, if the job was cancelled. */
   readonly cancelled?: string
   /** Set while the job's tasks are being cancelled or deleted: see job-ending.ts. */

@@ -35,13 +35,22 @@ export interface GroupLimits {
    */
   readonly rate?: Rate
   /**
-   * Runs the group's tasks strictly one after another. Once a task has started, no other one starts
-   * until it has ended, even while it waits for a retry. Cannot be combined with a `concurrency`
-   * above 1.
+   * Runs the group's tasks strictly one after another. Among tasks of equal priority, only the
+   * oldest unfinished one may start, and whatever it depends on. A task with `runAt`, or with a
+   * `delay` that is no debounce, takes its place when it is due. Once a task has started, no other
+   * one starts until it has ended, even while it waits for a retry. Cannot be combined with a
+   * `concurrency` above 1.
    *
    * @defaultValue false
    */
   readonly ordered?: boolean
+  /**
+   * Holds the tasks behind a failed one until that is retried or deleted. The queue keeps the
+   * failed task regardless of `keepFailed` and `keepFor`. Requires `ordered`.
+   *
+   * @defaultValue false
+   */
+  readonly stopOnFailure?: boolean
 }
 
 /**
@@ -72,7 +81,10 @@ export interface QueueConfig {
    * group.
    */
   readonly eachGroup?: GroupLimits
-  /** Limits by group name. An entry replaces `eachGroup` for its group; the two are not merged. */
+  /**
+   * Limits by group name, for names with the syntax of a task id. An entry replaces `eachGroup` for
+   * its group; the two are not merged.
+   */
   readonly groups?: Readonly<Record<string, GroupLimits>>
   /**
    * The maximum number of pending tasks: those that wait for a worker, for their start time or for
@@ -117,6 +129,7 @@ const GROUP: WrongNames<GroupLimits> = {
   concurrency: 'parallel maxConcurrency',
   rate: 'rateLimit limiter',
   ordered: 'fifo strict keepOrder',
+  stopOnFailure: 'stopOnError haltOnFailure blockOnFailure',
 }
 const CONFIG: WrongNames<QueueConfig> = {
   paused: 'pause isPaused',
@@ -167,7 +180,10 @@ function checkRate(argument: string, rate: unknown): Rate {
 }
 
 function checkGroup(argument: string, limits: GroupLimits): GroupLimits {
-  const { weight, concurrency, rate, ordered } = checkObject(limits, argument)
+  const { weight, concurrency, rate, ordered, stopOnFailure = false } = checkObject(limits, argument)
+  if (typeof stopOnFailure !== 'boolean') throw refuse(`${argument}.stopOnFailure`, 'must be true or false')
+  if (stopOnFailure && ordered !== true) throw refuse(`${argument}.stopOnFailure`, 'needs ordered: true')
+  if (stopOnFailure) return { ...checkGroup(argument, { ...limits, stopOnFailure: false }), stopOnFailure }
   if (ordered !== undefined && typeof ordered !== 'boolean')
     throw refuse(`${argument}.ordered`, 'must be true or false')
   if (ordered === true && concurrency !== undefined && concurrency > 1) {

@@ -30,6 +30,8 @@ export interface WorkerRecord {
    * workers run those tasks too.
    */
   readonly silent?: boolean | undefined
+  /** True once it has had to drop the `setup` value of a job to make room for another job. */
+  readonly crowded?: boolean | undefined
   /** The browser whose files it can read without a transfer. */
   readonly browser?: string | undefined
 }
@@ -72,6 +74,9 @@ function readPace(pace: unknown): Pick<WorkerRecord, 'pace'> {
   return isValid ? { pace: { duration, lag } } : {}
 }
 
+/** A worker caches this many jobs, or more while all of them have running tasks. */
+export const JOBS_KEPT = 4
+
 export const SLOTS_MAX = 1024
 
 /** Encodes the record, with added labels that tell the dispatcher what this version supports. */
@@ -91,7 +96,7 @@ export function readWorker(bytes: Uint8Array | null): WorkerRecord {
 export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
   try {
     const read = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord>
-    const { slots, labels, names, edition, pace, speculative, silent, browser } = read
+    const { slots, labels, names, edition, pace, speculative, silent, crowded, browser } = read
     const areSlotsValid = Number.isSafeInteger(slots) && (slots as number) >= 0 && (slots as number) <= SLOTS_MAX
     const areNamesValid = Array.isArray(names) && names.every((name) => typeof name === 'string')
     if (areSlotsValid && areNamesValid && isLabels(labels)) {
@@ -102,6 +107,7 @@ export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
         ...(Number.isSafeInteger(edition) ? { edition } : {}),
         ...(speculative === true ? { speculative } : {}),
         ...(silent === true ? { silent } : {}),
+        ...(crowded === true ? { crowded } : {}),
         ...(typeof browser === 'string' ? { browser } : {}),
         ...readPace(pace),
       }

@@ -38,24 +38,30 @@ export const itemOf = (text: string | null, members: readonly Member[] = []): En
   bytes: members.reduce((sum, { size }) => sum + size, text?.length ?? 0),
 })
 
-/** Throws BadArguments if the value cannot be sent. `argument` names the value in that error. */
-export function encodeItem(argument: string, value: unknown): EncodedItem {
+/**
+ * Throws BadArguments if the value cannot be sent. `argument` names the value in that error.
+ * Without `copies`, the item shares the value's bytes, and must be used immediately.
+ */
+export function encodeItem(argument: string, value: unknown, copies = true): EncodedItem {
   if (value === undefined) return itemOf(null)
   const members: Member[] = []
   const take: TakeBinary = (content) =>
-    isBlob(content) || content.byteLength > INLINE_BYTES_MAX ? new SentFile(members.push(memberOf(content))) : undefined
+    isBlob(content) || content.byteLength > INLINE_BYTES_MAX
+      ? new SentFile(members.push(memberOf(content, copies)))
+      : undefined
   return itemOf(markedText(toText(argument, value, 'whole', take)), members)
 }
 
-function memberOf(content: Binary): Member {
+function memberOf(content: Binary, copies: boolean): Member {
   const as = tagOf(content)
   if (isBlob(content)) {
     const { size, type, name, lastModified } = content as Blob & Partial<File>
     return { as, size, content, type, name, modified: lastModified && Math.max(0, lastModified), path: pathOf(content) }
   }
   const view = ArrayBuffer.isView(content) ? content : new Uint8Array(content)
+  const bytes = new Uint8Array(view.buffer as ArrayBuffer, view.byteOffset, view.byteLength)
   // The bytes are copied, because the caller may continue to write to them.
-  return { as, size: view.byteLength, content: new Uint8Array(view.buffer, view.byteOffset, view.byteLength).slice() }
+  return { as, size: view.byteLength, content: copies ? bytes.slice() : bytes }
 }
 
 /** Returns a new copy of the value. Throws MarshallingError if it cannot be restored here. */

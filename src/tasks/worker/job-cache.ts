@@ -7,11 +7,10 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { headOf, type ItemRange, prefixOf } from '../records/job-records.ts'
 import { readRecord, type TaskRecord } from '../records/task-record.ts'
+import { JOBS_KEPT } from '../records/worker-record.ts'
 import type { Executor } from './executor.ts'
 import { type FileRun, fetchInput } from './file-handler.ts'
 
-/** A worker caches this many jobs, or more while all of them have running tasks. */
-const JOBS_KEPT = 4
 /** The bounds of the backoff with which idle jobs are checked for their end, in milliseconds. */
 const CHECK_AFTER = 500
 const CHECK_AFTER_MAX = 10_000
@@ -32,6 +31,8 @@ export interface CachedJob {
  * `setup` values live: the executor keeps them until it is told to forget the job.
  */
 export class JobCache {
+  /** True once a job with a `setup` value was evicted. */
+  isCrowded = false
   readonly #context: QueueContext
   readonly #paths: QueuePaths
   readonly #executor: Executor
@@ -100,7 +101,11 @@ export class JobCache {
   }
 
   #evict(): void {
-    for (const job of this.#jobs.values()) if (this.#jobs.size > JOBS_KEPT && job.users === 0) this.#forget(job)
+    for (const job of this.#jobs.values()) {
+      if (this.#jobs.size <= JOBS_KEPT || job.users > 0) continue
+      this.isCrowded ||= job.hasSetup
+      this.#forget(job)
+    }
   }
 
   #forget(job: CachedJob): void {

@@ -104,6 +104,7 @@ export class SessionWorker implements AsyncDisposable {
   /** The current runs, by the path of their lease or speculation znode. */
   readonly #runs = new Map<string, { readonly run: TaskRun; readonly finished: Promise<void> }>()
   readonly #stop = new AbortController()
+  #offeredCrowded: true | undefined
   #resolve: () => void = () => {}
   #reject: (error: unknown) => void = () => {}
   #closing: Promise<void> | null = null
@@ -256,6 +257,10 @@ export class SessionWorker implements AsyncDisposable {
    */
   #onResult(duration: number, transfers: number): void {
     const meter = this.#meter
+    if (this.#offeredSlots > 0 && this.#runPlan.jobs.isCrowded && !this.#offeredCrowded) {
+      this.#offeredCrowded = true
+      void this.#writeOffer()
+    }
     if (this.#offeredSlots === 0 || !meter.ran(duration, transfers) || meter.pace === undefined) return
     void this.#writeOffer()
     if (gainsByPrefetch(meter.pace) || this.#record.speculative) this.#runPlan.right.keepFresh()
@@ -271,6 +276,7 @@ export class SessionWorker implements AsyncDisposable {
           slots: this.#offeredSlots,
           edition: this.#offeredEdition,
           silent: this.#offeredSilent,
+          crowded: this.#offeredCrowded,
           pace,
         })
         return untilAnswered(client, () => client.setData(this.#paths.worker(this.id), data))

@@ -21,7 +21,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
   pool(
     'pause-without-waiting',
     'a pause does not wait until the workers have lost their rights',
-    edit('queue/queue-admin', 'if (hasLimits(next)) await untilRightsEnd(this.#context, this.#paths, mzxid)', ''),
+    edit('queue/queue-admin', 'hasLimits(next) &&', 'false &&'),
   ),
   prefetch(
     'right-without-watch',

@@ -181,7 +181,7 @@ testOptions<QueueTab>(
       { 'queue.configure': (config, { queue }) => queue.configure(config) },
     ),
     GroupLimits: about<GroupLimits, QueueTab>(
-      { weight: 'number', concurrency: 'number', rate: 'object', ordered: 'flag' },
+      { weight: 'number', concurrency: 'number', rate: 'object', ordered: 'flag', stopOnFailure: 'flag' },
       { 'queue.configure': (eachGroup, { queue }) => queue.configure({ eachGroup }) },
       { at: 'eachGroup.' },
     ),

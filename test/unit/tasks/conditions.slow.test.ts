@@ -296,7 +296,7 @@ describe('bad input', () => {
   test('is rejected by add with the name of the argument', async () => {
     const { queue } = await tabs.openQueue()
     const wrong = [
-      { group: 'a/b' },
+      { group: '' },
       { after: 'x' },
       { after: [7] },
       { onDepFail: 'explode' },

@@ -11,6 +11,11 @@ export interface FilePage {
   readonly queue: TaskQueue<AnyTasks>
 }
 
+export interface OpenedPage extends FilePage {
+  /** Returns a further object for the queue, as each call of `keeper.queue` does. */
+  readonly another: () => TaskQueue<AnyTasks>
+}
+
 export const photo = (text = 'pixels'): File => new File([text], 'me.jpg', { type: 'image/jpeg', lastModified: 5 })
 
 /** Pages whose tasks can have files. */
@@ -18,7 +23,7 @@ export class FileQueueTabs extends QueueTabs {
   /** The browser of the pages, unless `page` gets another one. */
   readonly browser = new Browser(this)
 
-  async page(options: TaskQueueOptions<AnyTasks> = {}, of = this.browser, release?: Release): Promise<FilePage> {
+  async page(options: TaskQueueOptions<AnyTasks> = {}, of = this.browser, release?: Release): Promise<OpenedPage> {
     const tab = await of.tab(release)
     const context = {
       ...tab,
@@ -26,7 +31,8 @@ export class FileQueueTabs extends QueueTabs {
       files: tab.host,
       device: of === this.browser ? undefined : `device ${of.name}`,
     }
-    return { tab, queue: new (release?.TaskQueue ?? TaskQueue)<AnyTasks>(context, 'q', options) }
+    const another = () => new (release?.TaskQueue ?? TaskQueue)<AnyTasks>(context, 'q', options)
+    return { tab, queue: another(), another }
   }
 
   /** How many files the browser stores. */

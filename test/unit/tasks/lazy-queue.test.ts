@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { KeeperError } from '../../../src/base/errors.ts'
-import { lazyQueue } from '../../../src/tasks/lazy-queue.ts'
+import { lazyQueue, QueueCode } from '../../../src/tasks/lazy-queue.ts'
 import { openQueue } from '../../../src/tasks/queue-chunk.ts'
 import type { TaskQueue, TaskQueueOptions } from '../../../src/tasks/task-queue.ts'
 import type { AnyTasks } from '../../../src/tasks/task-types.ts'
@@ -25,13 +25,14 @@ afterEach(async () => {
 })
 
 function queue(options?: TaskQueueOptions<AnyTasks>): TaskQueue<AnyTasks> {
-  return lazyQueue<AnyTasks>('q', options, async (...given) => {
+  const code = new QueueCode(async () => {
     loads++
     await new Promise<void>((resolve, reject) => {
       arrive = (error) => (error === undefined ? resolve() : reject(error))
     })
-    return openQueue(tab, ...given)
+    return (...given) => openQueue(tab, ...given)
   })
+  return lazyQueue<AnyTasks>('q', options, code)
 }
 
 test('calls before the code has loaded run in their order, with the arguments as they were', async () => {
@@ -74,7 +75,7 @@ test('calls before the code has loaded run in their order, with the arguments as
 test('calls with a signal keep their place among those without one', async () => {
   const opened = openQueue<AnyTasks>(tab, 'q', {})
   const add = vi.spyOn(opened, 'add')
-  const early = lazyQueue<AnyTasks>('q', {}, async () => opened)
+  const early = lazyQueue<AnyTasks>('q', {}, new QueueCode(async () => () => opened as never))
   const { signal } = new AbortController()
   const added = [early.add('a', 1, { signal }), early.add('b', 2), early.add('c', 3, { signal }), early.add('d', 4)]
   await tabs.until(Promise.all(added))
@@ -84,7 +85,7 @@ test('calls with a signal keep their place among those without one', async () =>
 test('synchronous argument checks also run before the lazy chunk has loaded', () => {
   const refused = (call: () => unknown, path: string) =>
     expect(call).toThrow(expect.objectContaining({ code: 'BadArguments', path }))
-  refused(() => lazyQueue('a/b', {}, () => new Promise<never>(() => {})), 'name')
+  refused(() => lazyQueue('a/b', {}, new QueueCode(() => new Promise<never>(() => {}))), 'name')
   refused(() => queue({ valueBytesMax: 0 }), 'valueBytesMax')
   refused(() => queue({ names: 'one' as never }), 'names')
   refused(() => queue({ schemas: { a: { in: {} as never } } }), 'schemas.a.in')

@@ -4,6 +4,7 @@ import { recordOfLease } from '../../../src/tasks/queue-paths.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { TaskType } from '../../../src/tasks/task-types.ts'
 import { Standalone } from '../../fixtures/standalone.ts'
+import type { Release } from '../../simulation/tasks/releases.ts'
 import { type Tab, Tabs } from '../recipes/tabs.ts'
 
 export interface Jobs {
@@ -32,12 +33,15 @@ export class QueueTabs extends Tabs {
     options: DispatcherOptions = {},
     sessionTimeout = 10_000,
     spared = false,
+    release?: Release,
   ): Promise<{ readonly tab: Tab; readonly dispatcher: Dispatcher }> {
-    const tab = await this.open(sessionTimeout, spared)
+    const tab = await this.open(sessionTimeout, spared, release?.Client)
     const followPrepared = this.server.followPrepared.bind(this.server)
     const nodeAt = this.server.server.nodeAt.bind(this.server.server)
-    const context = this.isInLeadersProcess ? { ...tab, followPrepared, nodeAt } : watchQueues(tab)
-    const dispatcher = new Dispatcher(context, {
+    const context = this.isInLeadersProcess
+      ? { ...tab, followPrepared, nodeAt }
+      : (release?.watchQueues ?? watchQueues)(tab)
+    const dispatcher = new (release?.Dispatcher ?? Dispatcher)(context, {
       onProblem: (problem) => this.problems.push(problem),
       ...options,
     })

@@ -17,6 +17,7 @@ export const newFacts = (id: string, zxid: number, more: Partial<TaskFacts> = {}
   onDepFail: 'fail',
   dedup: '',
   attempt: 0,
+  hasBegun: (more.attempt ?? 0) > 0,
   fails: 0,
   failedAt: '',
   mayPrefetch: true,

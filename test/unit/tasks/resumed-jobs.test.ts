@@ -1,0 +1,162 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import type { TaskContext } from '../../../src/tasks/task-types.ts'
+import { RELEASE_0_5, type Release } from '../../simulation/tasks/releases.ts'
+import { Browser } from '../files/stage.ts'
+import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
+
+let tabs: FileQueueTabs
+let here: FilePage
+beforeEach(async () => {
+  tabs = new FileQueueTabs()
+  tabs.isInLeadersProcess = true
+  here = await tabs.page()
+})
+afterEach(async () => {
+  vi.restoreAllMocks()
+  await tabs.close()
+  expect(tabs.problems).toEqual([])
+})
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => void here.tab.clock.after(ms, resolve))
+const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at)
+const ledgerNodes = async (): Promise<string[]> =>
+  (await tabs.until(here.tab.client.getChildren('/tk/q/q'))).children.filter((name) => name.startsWith('+'))
+
+/** Starts a job whose page crashes after 20 of its inputs, while item 10 runs. Returns the runs. */
+async function interrupted(after: number, release?: Release): Promise<number[]> {
+  const runs: number[] = []
+  await tabs.dispatch()
+  await tabs.until(here.queue.configure({ keep: 0 }))
+  await tabs.until(here.queue.worker({ book: (n: number) => runs.push(n) && n === 10 && sleep(20_000) }, { slots: 2 }))
+  async function* inputs(): AsyncGenerator<number> {
+    yield* numbers(20)
+    await sleep(1e6)
+  }
+  const { queue, tab } = await tabs.page({}, tabs.browser, release)
+  await tabs.until(queue.map('book', inputs(), { id: 'j', keepFor: 0 }))
+  await tabs.pass(after)
+  tab.expire()
+  return runs
+}
+const resume = (): Promise<void> => here.queue.map('book', numbers(30), { id: 'j' }).then(({ added }) => added)
+
+test.each([
+  ['whose finished items were deleted', 15_000, undefined],
+  ['of 0.5 before anything can have been deleted', 2000, RELEASE_0_5],
+])('a resumed job %s runs each item once', async (_, after, release) => {
+  const runs = await interrupted(after, release)
+  await tabs.until(resume().then(() => here.queue.drained()))
+  expect([runs.sort((a, b) => a - b), await ledgerNodes()]).toEqual([numbers(30), []])
+})
+
+test('a job of 0.5 with gaps that retention may have made is not resumed', async () => {
+  const runs = await interrupted(15_000, RELEASE_0_5)
+  expect(String(await tabs.errorOf(resume()))).toMatch(/cannot be resumed/)
+  expect(runs).toHaveLength(20)
+})
+
+test.each(['retention', 'delete'])(
+  'a job outlasts a pause of its source, and %s then leaves no ledger',
+  async (how) => {
+    await interrupted(45_000)
+    const job = await tabs.until(here.queue.job('j'))
+    expect([job?.id, (await ledgerNodes()).length > 0]).toEqual(['j', true])
+    await (how === 'delete' ? tabs.until(Promise.resolve(job?.delete())) : tabs.pass(15_000))
+    expect([await tabs.until(here.queue.job('j')), await ledgerNodes()]).toEqual([null, []])
+  },
+)
+
+test('a second call adds the files that were unreadable, and no others', async () => {
+  const size = vi.fn((file: File) => file.size)
+  const gone = photo('bb')
+  const fail = () => Promise.reject(new DOMException('gone', 'NotFoundError'))
+  Object.assign(gone, { slice: () => gone, arrayBuffer: fail, stream: () => new ReadableStream({ pull: fail }) })
+  await tabs.dispatch()
+  await tabs.until(here.queue.worker({ size }))
+  const first = await tabs.until(here.queue.map('size', [photo('a'), gone], { id: 'j' }))
+  await tabs.until(first.added)
+  expect(await tabs.until(first.failures())).toMatchObject([{ index: 1, failure: { name: 'UnreadableInput' } }])
+  const second = await tabs.until(here.queue.map('size', [photo('a'), photo('bb')], { id: 'j' }))
+  expect([await tabs.until(second.result()), size.mock.calls.length]).toEqual([[1, 2], 2])
+})
+
+test('a second call supplies the files that only an absent device has', async () => {
+  const files = () => numbers(30).map((n) => photo('x'.repeat(n + 1)))
+  await tabs.dispatch()
+  const phone = await tabs.page({}, new Browser(tabs, 'b2'))
+  await tabs.until(phone.queue.map('size', files(), { id: 'j', waitForCopy: false }).then(({ added }) => added))
+  phone.tab.host.close()
+  await tabs.until(here.queue.worker({ size: (file: File) => file.size - 1 }))
+  await tabs.pass(15_000)
+  const job = await tabs.until(here.queue.map('size', files(), { id: 'j' }))
+  expect(await tabs.until(job.result())).toEqual(numbers(30))
+})
+
+test('a job with an id reads another job in the order of its inputs', async () => {
+  await tabs.dispatch()
+  await tabs.until(
+    here.queue.worker({ wait: (ms: number) => sleep(ms).then(() => ms), pick: ({ value }) => value }, { slots: 3 }),
+  )
+  const first = await tabs.until(here.queue.map('wait', [900, 500, 100]))
+  expect(await tabs.until(here.queue.map('pick', first, { id: 'j' }).then((job) => job.result()))).toEqual([
+    900, 500, 100,
+  ])
+})
+
+test('another shared value, and the option after, cause a warning', async () => {
+  const warn = vi.spyOn(console, 'warn').mockReturnValue()
+  const map = (options: object) => tabs.until(here.queue.map('a', [1], { id: 'j', ...options }))
+  await map({ shared: { width: 1, model: photo() } })
+  await map({ shared: { model: photo(), width: 1 } })
+  expect(warn).not.toHaveBeenCalled()
+  await map({ shared: { width: 2, model: photo() }, after: [] })
+  expect(String(warn.mock.calls)).toMatch(/start the job in its handler.*another shared value/)
+})
+
+test('a sized iterable may reuse its buffer', async () => {
+  await tabs.dispatch()
+  await tabs.until(here.queue.worker({ first: (frame: Float32Array) => frame[0] }))
+  const frame = new Float32Array(128)
+  const frames = {
+    length: 3,
+    *[Symbol.iterator]() {
+      for (const n of numbers(3)) yield frame.fill(n)
+    },
+  }
+  expect(await tabs.until(here.queue.map('first', frames).then((job) => job.result()))).toEqual([0, 1, 2])
+})
+
+test('maxPending leaves the worker of a job busy', async () => {
+  await tabs.dispatch()
+  await tabs.until(here.queue.configure({ maxPending: 10 }))
+  await tabs.until(here.queue.worker({ same: (n: number) => n }))
+  expect(
+    await tabs.until(
+      here.queue.map('same', numbers(200)).then((job) => job.result()),
+      3000,
+    ),
+  ).toEqual(numbers(200))
+})
+
+test.each([false, true])(
+  'six concurrent jobs rarely load their models, and none starves; in groups: %s',
+  async (hasGroups) => {
+    const load = vi.fn()
+    const runs: unknown[] = []
+    const label = async (_: number, { setup, shared }: TaskContext): Promise<void> => {
+      runs.push(shared)
+      await setup(load)
+      await sleep(400)
+    }
+    await tabs.dispatch()
+    await tabs.until(here.queue.worker({ label }))
+    const run = (shared: number) =>
+      here.queue
+        .map('label', numbers(30), { shared, batches: false, group: hasGroups ? `${shared}` : 'g' })
+        .then((job) => job.result())
+    await tabs.until(Promise.all(numbers(6).map(run)), 200_000)
+    expect(load.mock.calls.length).toBeLessThanOrEqual(18)
+    // The loaded jobs still have items during these runs, and yet each job gets a turn.
+    expect(new Set(runs.slice(10, 90)).size).toBe(6)
+  },
+)
