@@ -34,7 +34,7 @@ async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<F
   if (stores.length === 1) return own
   return {
     find: async (id) => (await Promise.all(stores.map((store) => store.find(id)))).find(Boolean) ?? null,
-    draft: (id, size) => own.draft(id, size),
+    draft: (id, size, reserve) => own.draft(id, size, reserve),
     remove: async (id) => void (await Promise.all(stores.map((store) => store.remove(id)))),
     list: async () => (await Promise.all(stores.map((store) => store.list()))).flat(),
     room: () => own.room(),

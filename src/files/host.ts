@@ -286,12 +286,20 @@ export class FileHost implements FileKeeper {
   startMaintenance(): void {
     if (this.#maintains) return
     this.#maintains = true
-    const { exclusive, clock, browser, replica, lasting } = this.#parts
+    const { exclusive, clock, browser, replica, lasting, applied } = this.#parts
     const { signal } = this.#over
     const maintain = async (): Promise<void> => {
       const store = await this.#files()
       const client = (): ZnodeClient => this.#session()
-      await maintainFiles({ about: { browser, replica, lasting }, store, spares: this.#spares, clock, client, signal })
+      await maintainFiles({
+        about: { browser, replica, lasting },
+        store,
+        spares: this.#spares,
+        clock,
+        client,
+        signal,
+        applied,
+      })
     }
     exclusive('files', signal, maintain).catch(() => {
       this.#maintains = false

@@ -34,6 +34,8 @@ export interface MaintenanceParts {
   readonly store: FileStore
   readonly spares: SpareCopies
   readonly clock: Clock
+  /** Returns the zxid that the replica has applied, or 0 if that is unknown. */
+  readonly applied: () => number
   /** Returns the current session. When it ends, the next call returns a new one. */
   readonly client: () => ZnodeClient
   readonly signal: AbortSignal
@@ -52,6 +54,8 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
   // the node reports.
   let announced: ZnodeClient | null = null
   let announcedRoom = 0
+  // The zxid before the last round that left nothing to do. Only a write can change that.
+  let settledAt = 0
   for (;;) {
     let took = 0
     try {
@@ -63,6 +67,11 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
       if (!isKnown) await announceHolder(client, holder, signal)
       if (!isKnown || hasChanged) announcedRoom = holder.room
       announced = client
+      const zxid = parts.applied()
+      if (zxid !== 0 && zxid === settledAt) {
+        await sleep(clock, EVERY, signal)
+        continue
+      }
       const began = clock.now()
       const ids = (await store.list()).map(({ id }) => id)
       took = clock.now() - began
@@ -74,6 +83,7 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
       // The write of its node makes the dispatcher look again at the tasks that wait for files.
       if (await adoptFiles(parts, client, uses, present)) await updateHolder(client, holder, signal)
       repairs.look(uses, present)
+      if (repairs.isIdle && [...uses.values()].every(({ kind }) => kind === 'used')) settledAt = zxid
     } catch (error) {
       // The session may have ended, or the disk may have failed. The next round tries again.
       if (signal.aborted) throw error
@@ -128,6 +138,10 @@ class Repairs {
 
   constructor(parts: MaintenanceParts) {
     this.#parts = parts
+  }
+
+  get isIdle(): boolean {
+    return this.#tooFewCopiesSince.size === 0
   }
 
   /** Finds the files that this browser must copy now, and starts copying them in the background. */

@@ -1,6 +1,7 @@
 import { LIMITS } from '../base/limits.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { ReplicaServer } from '../sessions/orders.ts'
+import { bytesOfCopy } from '../storage/copy-size.ts'
 import type { Recovered, TxnLog } from '../storage/txn-log.ts'
 import { type Entry, entryBytes } from '../zab/entry.ts'
 import type { DurableChange, Fact, Order } from '../zab/facts.ts'
@@ -21,6 +22,14 @@ const ENTRIES_PER_CHUNK = 250
  * snapshot to a replica that is further behind.
  */
 const LOG_BYTES: number = LIMITS.historyBytesMax
+
+/**
+ * For a tree whose copy takes this many bytes, a snapshot first asks for room. One is also due when
+ * such a tree has shrunk to a quarter, so that deleting data frees space.
+ */
+const LARGE_TREE = 6_000_000
+/** How often the tree is measured, and a postponed snapshot is tried again: every five seconds. */
+const MEASURE_TICKS = 100
 
 /**
  * If no pending write completes for this many ticks, the disk counts as failed. This is needed
@@ -61,6 +70,12 @@ export class Disk {
   #delivered = 0
   #deliveredBytes = 0
   #snapshotting = false
+  /** The largest size that the tree was seen to have since the last snapshot, in bytes. */
+  #largest: number
+  #ticksToMeasure = MEASURE_TICKS
+  /** Whether the snapshot that is due fits. */
+  #room: 'unknown' | 'asking' | 'enough' | 'lacking' = 'unknown'
+  #hasShrunk = false
   /** The number of chunks in the last snapshot, or 0 if there is none. */
   #chunks: number
   failed = false
@@ -88,6 +103,7 @@ export class Disk {
     this.#log = log
     this.#committed = committed
     this.#chunks = snapshot.length
+    this.#largest = snapshot.reduce((sum, chunk) => sum + chunk.length, 0)
     this.#report = report
     log.onlost = (why) => this.#fail(why)
   }
@@ -150,6 +166,7 @@ export class Disk {
     if (this.#writing > 0) this.#silentTicks += ticks
     if (this.#silentTicks > SILENT_TICKS) this.#fail(new Error('no write has ended for a minute'))
     this.#idleTicks += ticks
+    this.#ticksToMeasure -= ticks
     this.#noteCommitted(committed)
   }
 
@@ -178,6 +195,29 @@ export class Disk {
     for (const entry of entries) this.#deliveredBytes += entryBytes(entry)
   }
 
+  #measure(server: ReplicaServer): void {
+    const size = bytesOfCopy(server.status())
+    this.#ticksToMeasure = MEASURE_TICKS
+    this.#largest = Math.max(this.#largest, size)
+    this.#hasShrunk = this.#delivered > 0 && this.#largest >= Math.max(LARGE_TREE, 4 * size)
+    if (this.#room !== 'asking') this.#room = 'unknown'
+  }
+
+  /**
+   * A snapshot only saves space and time, and one that fails ends the replica. So it is postponed
+   * until the log has confirmed that there is room.
+   */
+  #fits(server: ReplicaServer): boolean {
+    if (this.#room !== 'unknown') return this.#room === 'enough'
+    const size = bytesOfCopy(server.status())
+    if (this.#log.hasRoom === undefined || size < LARGE_TREE) return true
+    this.#room = 'asking'
+    void this.#log.hasRoom(size).then((fits) => {
+      this.#room = fits ? 'enough' : 'lacking'
+    })
+    return false
+  }
+
   /**
    * Writes a snapshot of the applied tree once enough entries or bytes were delivered, and then
    * drops the log before it. The replica continues meanwhile: the snapshot stays consistent, and no
@@ -186,7 +226,12 @@ export class Disk {
   snapshotIfDue(peer: Peer, server: ReplicaServer, every: number): void {
     const isLong = this.#delivered >= Math.max(every, this.#chunks * ENTRIES_PER_CHUNK)
     const isLarge = this.#deliveredBytes >= Math.max(LOG_BYTES, this.#chunks * LIMITS.snapshotChunkBytes)
-    if (!(isLong || isLarge) || this.#snapshotting || this.failed || restoring(peer)) return
+    if (this.#ticksToMeasure <= 0) this.#measure(server)
+    if (!(isLong || isLarge || this.#hasShrunk) || this.#snapshotting || this.failed || restoring(peer)) return
+    if (!this.#fits(server)) return
+    this.#room = 'unknown'
+    this.#hasShrunk = false
+    this.#largest = bytesOfCopy(server.status())
     const { delivered } = peer
     this.#delivered = 0
     this.#deliveredBytes = 0

@@ -30,6 +30,7 @@ import {
   readTail,
   recordEntries,
 } from './recover.ts'
+import { hasRoom } from './room.ts'
 import type { Database, IdentityRecord, LogRecord, Store } from './schema.ts'
 import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 
@@ -145,6 +146,7 @@ const readIdentity = async (db: Database) => {
  * store.
  */
 class IndexedDbTxnLog implements TxnLog {
+  readonly hasRoom: typeof hasRoom = hasRoom
   onlost: ((why: KeeperError) => void) | null = null
   readonly #databases: IDBFactory
   readonly #db: IDBDatabase

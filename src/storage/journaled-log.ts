@@ -15,6 +15,7 @@ import { formatOfLog } from '../zab/format.ts'
 import { JOURNAL_FORMAT } from '../zab/membership.ts'
 import { END_BYTES, journalRecord, recordLength } from './journal.ts'
 import type { JournalFile } from './journal-files.ts'
+import { hasRoom } from './room.ts'
 import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 
 /**
@@ -94,6 +95,7 @@ const STRICT = { relaxed: false, committed: 0 as Zxid }
  * If the journal fails, its entries and all later writes go to IndexedDB.
  */
 export class JournaledLog implements TxnLog {
+  readonly hasRoom: typeof hasRoom = hasRoom
   onlost: ((why: KeeperError) => void) | null = null
   readonly #database: DatabaseLog
   readonly #parts: JournalParts

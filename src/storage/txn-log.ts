@@ -115,6 +115,8 @@ export interface TxnLog {
    * while the replica applies further entries.
    */
   saveSnapshot(zxid: Zxid, config: Entry | null, chunks: Iterable<Uint8Array>, dropUpTo: Zxid): Promise<number>
+  /** Resolves with false if so many more bytes would not fit. Never rejects. */
+  readonly hasRoom?: (bytes: number) => Promise<boolean>
   /**
    * Stores a backup copy of the tree at `zxid`, separately from the log, so that it outlives the
    * log. Resolves when it is on disk.

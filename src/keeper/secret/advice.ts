@@ -1,6 +1,6 @@
 // Tells the application which secret is valid after a change of the secret has failed.
 import { KeeperError } from '../../base/errors.ts'
-import { isOutOfSpace } from './free-space.ts'
+import { isOutOfSpace } from '../../storage/room.ts'
 import type { SecretChange } from './stored-changes.ts'
 
 /** Returns how to continue, given what this browser has stored of the change, if anything. */

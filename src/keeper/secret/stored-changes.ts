@@ -7,7 +7,8 @@ import { type IDBPDatabase, openDB } from 'idb'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
-import { isOutOfSpace, type SpaceNeeded } from './free-space.ts'
+import { isOutOfSpace } from '../../storage/room.ts'
+import type { SpaceNeeded } from './free-space.ts'
 
 export type Secret = string | Uint8Array
 

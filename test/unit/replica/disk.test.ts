@@ -126,3 +126,26 @@ test('a snapshot is due after many entries, or after as many bytes as the last o
   expect(await entriesUntilDue(MIB, 400)).toBe(100)
   expect(await entriesUntilDue(100, 400)).toBe(100_000)
 })
+
+test('a snapshot that does not fit is postponed, and one follows the deletion of most data', async () => {
+  const tree = { znodes: 1, dataBytes: 44e6 }
+  let [saved, room] = [0, 16e6]
+  const log = { saveSnapshot: async () => ++saved, hasRoom: async (bytes: number) => bytes <= room }
+  const disk = new Disk(log as unknown as TxnLog, { committed: 0 as Zxid, snapshot: [] }, () => undefined)
+  const peer = { delivered: 1, pending: [], history: makeHistory(0 as Zxid, null, []) } as unknown as Peer
+  const server = { status: () => tree, snapshot: () => [] } as unknown as Server
+  const snapshotsAfter = async (bytes: number): Promise<number> => {
+    disk.delivered([{ zxid: 1 as Zxid, kind: 'txn', bytes: new Uint8Array(bytes) }])
+    for (let tick = 0; tick < 500; tick++) {
+      disk.ticked(0 as Zxid, 1)
+      disk.snapshotIfDue(peer, server, 20_000)
+      await Promise.resolve()
+    }
+    return saved
+  }
+  expect(await snapshotsAfter(44e6)).toBe(0)
+  room = 100e6
+  expect([await snapshotsAfter(1), await snapshotsAfter(1)]).toEqual([1, 1])
+  tree.dataBytes = 250
+  expect([await snapshotsAfter(1), await snapshotsAfter(1), disk.failed]).toEqual([2, 2, false])
+})
