@@ -53,6 +53,7 @@ import type { QueueContext } from './queue-context.ts'
 import { QueuePaths } from './queue-paths.ts'
 import { nonceOfCall } from './records/call-order.ts'
 import { offerFilesLabel, requireFilesLabel, requireRevisionLabel } from './records/capabilities.ts'
+import { withOrigin } from './records/copy-terms.ts'
 import { COLLECT_AFTER, limitsOf } from './records/queue-config.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from './records/schedule.ts'
 import type { TaskRecord } from './records/task-record.ts'
@@ -127,8 +128,9 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #sequence: CallSequence
   readonly #workers = new Set<TaskWorker>()
   readonly #guestServices = new Set<GuestService>()
-  /** A random prefix for the task ids and nonces of this queue object. */
+  /** The random prefixes of the task ids and of the nonces of this queue object. */
   readonly #series: string
+  readonly #nonce: string
   /** The number of generated ids. */
   #count = 0
   #closed = false
@@ -153,6 +155,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#sequence = callSequenceOf(context, paths)
     this.#fileSubmitter = new FileSubmitter(context, this.#paths)
     this.#series = nonce(context.random)
+    this.#nonce = withOrigin(this.#series, context.files?.browser)
   }
 
   /**
@@ -189,13 +192,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     options: AddOptions = {},
   ): Promise<TaskHandle<M[K]['out']>> {
     this.#checkOpen()
-    const { record, value } = this.#draft(
-      name,
-      input,
-      checkAddOptions(options),
-      this.#valueLimit,
-      this.#context.files?.browser,
-    )
+    const { record, value } = this.#draft(name, input, checkAddOptions(options), this.#valueLimit)
     const id = options.id === undefined ? this.#nextId() : checkWord('id', options.id)
     const joinsSameId = checkOnDuplicate(options.onDuplicate) === 'join'
     const dedup = options.dedup === undefined ? null : checkDedup(options)
@@ -272,13 +269,12 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     input: unknown,
     options: AddOptions,
     limit: ValueLimit,
-    origin?: string,
   ): { readonly record: TaskRecord; readonly value: OutgoingValue } {
     this.#checkName(name)
     const value = toOutgoing('input', input, limit)
     const hasFiles = value.files.length > 0
-    const callNonce = nonceOfCall(this.#series, this.#sequence.calls++)
-    const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options, origin)
+    const callNonce = nonceOfCall(this.#nonce, this.#sequence.calls++)
+    const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options)
     // Require internal labels, so that the task is not assigned to a worker that cannot run it. A
     // task with files needs a worker with a file store. `isNew` means that the task uses a feature
     // that workers of release 0.3 lack: its input was too large and became a file, or it depends on

@@ -72,7 +72,7 @@ export async function completion(
   // count, because a batch runs again only with the items that it has kept.
   const mayRerun = hasFiles && !run.also.some((op) => own.includes(op))
   const { value, ops, places } = hasFiles
-    ? await storeResult(run, sent, originOf(record), mayRerun)
+    ? await storeResult(run, sent, originOf(record, queue.files?.browser), mayRerun)
     : { value: sent.value(), ops: [], places: [] }
   if (times) plan.onResult(handledAt - times.since, times.fetchedAt - times.since + queue.clock.now() - handledAt)
   const inputHolders = mayRerun ? await holdersOf(queue.client, filesOf(record.value)) : []
