@@ -12,6 +12,12 @@ export type PageState = 'visible' | 'hidden' | 'frozen'
 export interface PageLifecycle {
   readonly state: PageState
   onChange(listener: () => void, options: { readonly signal: AbortSignal }): void
+  /**
+   * Watches for navigation until the signal aborts, because a browser may cancel a page's requests
+   * long before it unloads the page. The returned function returns null normally. Once a navigation
+   * has begun, it returns a promise that resolves if the page stays after all.
+   */
+  watchLeaving?(signal: AbortSignal): () => Promise<void> | null
   /** Holds a screen wake lock until `work` has settled, if the browser allows it. */
   keepAwake?(work: Promise<unknown>): void
 }

@@ -2,7 +2,7 @@
 
 import { fromUtf8 } from '../../base/bytes.ts'
 import { hasCode, type KeeperError } from '../../base/errors.ts'
-import { abortError } from '../../client/abort.ts'
+import { abortError, unlessAborted } from '../../client/abort.ts'
 import { warn } from '../../client/known-options.ts'
 import { untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull } from '../../recipes/nodes.ts'
@@ -111,6 +111,7 @@ export class JobWriter {
   readonly #signal: AbortSignal
   /** Wakes the waiting loop when a write or an item ends, or adding fails. */
   readonly #news = new WakeSignal()
+  readonly #leaving: (() => Promise<void> | null) | undefined
   readonly #batcher: Batcher
   readonly #tracker: JobTracker
   readonly #ledger: JobLedger
@@ -129,6 +130,7 @@ export class JobWriter {
     this.#key = key
     this.#plan = plan
     this.#signal = plan.signal === undefined ? this.#stop.signal : AbortSignal.any([plan.signal, this.#stop.signal])
+    this.#leaving = parts.context.page?.watchLeaving?.(this.#signal)
     this.#batcher = new Batcher(parts.context.clock, (batch) => this.#start(batch))
     this.#tracker = new JobTracker(parts.context, parts.paths, key, ({ owned }) => {
       this.#ended += owned
@@ -319,6 +321,9 @@ export class JobWriter {
       )
     } catch (error) {
       if (!isUnreadable(error)) throw error
+      // WebKit reads no Blob once a navigation has begun, which must not fail the item permanently.
+      const staying = this.#leaving?.() ?? null
+      if (staying !== null) return unlessAborted(staying, signal).then(() => this.#store(batch, value))
       if (count > 1) return this.#storeHalves(batch)
       const failure = { name: 'UnreadableInput', message: error.message, code: error.code }
       const record = endedRecord({ ...plain, requires: { ...requires, [NO_INPUT_LABEL]: true } }, failure)

@@ -11,7 +11,7 @@ import { childrenOf } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { checkNumber } from '../names.ts'
 import { ensureQueue, REPAIRS_MAX } from '../nodes.ts'
-import type { PageLifecycle, QueueContext } from '../queue-context.ts'
+import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { encodeWorker, gainsByPrefetch, type WorkerPace, type WorkerRecord } from '../records/worker-record.ts'
 import * as transitions from '../transitions.ts'
@@ -32,15 +32,6 @@ export function closeTimeout(options: CloseOptions): number | undefined {
   const { timeout } = checkOptions(options, CLOSE)
   if (timeout !== undefined) checkNumber('timeout', timeout, 0, Number.POSITIVE_INFINITY)
   return timeout
-}
-
-interface LeavingPage {
-  /**
-   * Watches for navigation until the signal aborts, because a browser may cancel a page's requests
-   * long before it unloads the page. The returned function returns null normally. Once a navigation
-   * has begun, it returns a promise that resolves if the page stays after all.
-   */
-  watchLeaving?(signal: AbortSignal): () => Promise<void> | null
 }
 
 /**
@@ -173,8 +164,7 @@ export class SessionWorker implements AsyncDisposable {
     const { signal } = worker.#stop
     context.page?.onChange(() => worker.#update(), { signal })
     plan.offer.onChange(() => worker.#update(), { signal })
-    const page = context.page as (PageLifecycle & LeavingPage) | undefined
-    worker.#leaving = page?.watchLeaving?.(signal)
+    worker.#leaving = context.page?.watchLeaving?.(signal)
     worker.#update()
     if (plan.executor.isInPage) watchForDeadlock(context, paths, record.names, () => worker.#occupants(), signal)
     return worker
