@@ -162,7 +162,8 @@ test('inputs are read with backpressure, and results arrive before the last one 
   const job = await tabs.until(here.queue.map('read', inputs()))
   await tabs.pass(5000)
   expect(read).toBeLessThan(200)
-  await tabs.until(here.queue.worker({ read: (file: File) => file.text() }))
+  // The handler must take time, or the endless job would keep virtual time from advancing.
+  await tabs.until(here.queue.worker({ read: (file: File) => sleep(10).then(() => file.text()) }))
   const leave = async (): Promise<unknown> => {
     for await (const { index, value } of job) return value === String(index)
     return null
