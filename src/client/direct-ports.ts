@@ -8,7 +8,9 @@ interface Endpoint {
   addEventListener(type: 'message', listener: Listener): void
 }
 
-/** Copies a buffer that belongs to an iframe, as do all messages of a Worker that was made there. */
+/**
+ * Copies a buffer that belongs to an iframe, as do all messages of a Worker that was made there.
+ */
 const ofThisRealm = (buffer: ArrayBuffer | null): ArrayBuffer | null =>
   buffer === null || buffer instanceof ArrayBuffer ? buffer : new Uint8Array(buffer).slice().buffer
 

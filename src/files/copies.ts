@@ -69,8 +69,8 @@ const SLOW_FACTOR = 4
 
 /**
  * Chooses the holder for a copy. In order of importance, it prefers a gateway, enough free space, a
- * browser that will need the file, a link that is not slow, an open one, and few copies in progress.
- * Ties are broken round-robin, so that no single uplink has to serve all files.
+ * browser that will need the file, a link that is not slow, an open one, and few copies in
+ * progress. Ties are broken round-robin, so that no single uplink has to serve all files.
  */
 function chooseHolder(holders: readonly Holder[], size: number, { links, prefer }: CopyParts): Holder | undefined {
   const linked = new Map(links.all().map((link) => [link.peer.browser, link]))

@@ -121,7 +121,9 @@ export class FileLinks {
     this.#full.set(browser, { size, until: this.#parts.clock.now() + GONE_FOR })
   }
 
-  /** True if the browser has recently had no space for a file of this size, or for a smaller one. */
+  /**
+   * True if the browser has recently had no space for a file of this size, or for a smaller one.
+   */
   isFull(browser: string, size: number): boolean {
     const full = this.#full.get(browser)
     return full !== undefined && size >= full.size && this.#parts.clock.now() < full.until

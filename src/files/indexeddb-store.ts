@@ -39,7 +39,9 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
     return opened
   }
   const schedule = oneAtATime()
-  /** Runs one transaction at a time, because a reload during two can lock the database in WebKit. */
+  /**
+   * Runs one transaction at a time, because a reload during two can lock the database in WebKit.
+   */
   const inTurn = <Mode extends IDBTransactionMode, T>(
     mode: Mode,
     act: (tx: IDBPTransaction<unknown, string[], Mode>) => Promise<T>,

@@ -14,7 +14,9 @@ import type { FileKey } from './messages.ts'
 
 /** How often a copy in progress checks whether a task still refers to its file, in milliseconds. */
 const CHECK_EVERY = 1000
-/** The least weight of a spare copy, so that small ones leave some of a link's requests to others. */
+/**
+ * The least weight of a spare copy, so that small ones leave some of a link's requests to others.
+ */
 const WEIGHT_MIN = 2
 
 interface SpareParts {

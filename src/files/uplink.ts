@@ -37,7 +37,9 @@ const PAUSE_SHARE = 3
 const PAUSE_MAX = 50
 /** The memory of this many frames is released together, which is faster than one by one. */
 const RELEASED_TOGETHER = 32
-/** A spare copy that yields still sends a frame in so many milliseconds, lest its requests time out. */
+/**
+ * A spare copy that yields still sends a frame in so many milliseconds, lest its requests time out.
+ */
 const TRICKLE_EVERY = 1000
 
 /** A spare copy in progress. It is `wanted` once a worker or reader at the peer waits for it. */
@@ -142,7 +144,9 @@ interface SentFrame {
 export class FrameSender {
   /** The minimum round-trip time, in milliseconds. Null until a frame has been acknowledged. */
   base: number | null = null
-  /** The highest rate that the link has delivered, in bytes per millisecond. 0 until it is known. */
+  /**
+   * The highest rate that the link has delivered, in bytes per millisecond. 0 until it is known.
+   */
   rate = 0
   /** The end of this link's pause, which leaves the CPU to the ensemble's writes. */
   pausedUntil = Number.NEGATIVE_INFINITY

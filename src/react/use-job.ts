@@ -82,7 +82,9 @@ class JobView<Out> {
     }
   }
 
-  /** Follows `onlyHere` of an ended job, which falls as its files are copied, until `stop` aborts. */
+  /**
+   * Follows `onlyHere` of an ended job, which falls as its files are copied, until `stop` aborts.
+   */
   followCopies(job: Job<Out>, stop: AbortSignal, ms: number = STALL_MS / 2): void {
     if (!this.#progress?.onlyHere) return
     const look = async (): Promise<void> => {

@@ -1,6 +1,8 @@
 /** The allowance for a znode's path, stat and ACL, in bytes. */
 const NODE_BYTES = 256
-/** The allowance for the database's overhead and the next writes: a factor, and a number of bytes. */
+/**
+ * The allowance for the database's overhead and the next writes: a factor, and a number of bytes.
+ */
 const MARGIN_FACTOR = 1.25
 const MARGIN_BYTES = 1_000_000
 

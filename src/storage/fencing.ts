@@ -20,7 +20,9 @@ export interface Fence {
   readonly stores: readonly Store[]
   /** Decides when a transaction may begin. */
   readonly schedule: Schedule
-  /** Is called before the first request. If the log has another owner, it aborts and calls `lost`. */
+  /**
+   * Is called before the first request. If the log has another owner, it aborts and calls `lost`.
+   */
   begin(tx: IDBTransaction, lost: () => void): void
   /** Is called after a request that deletes all but one snapshot. */
   swept(snapshots: IDBObjectStore): void

@@ -223,7 +223,10 @@ class IndexedDbTxnLog implements TxnLog {
     )
   }
 
-  /** Runs one transaction under the rules of the fence. `fill` calls `issued` after its last request. */
+  /**
+   * Runs one transaction under the rules of the fence. `fill` calls `issued` after its last
+   * request.
+   */
   #transact(
     stores: readonly Store[],
     options: IDBTransactionOptions,

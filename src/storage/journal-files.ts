@@ -32,7 +32,9 @@ export interface JournalFiles {
   open(identity: Identity): Promise<JournalFile>
   /** The whole file; null if there is none. Rejects with `StorageFailed` if it cannot be read. */
   read(identity: Identity): Promise<Uint8Array | null>
-  /** Resolves with true as soon as no worker has the file open, or with false after a few seconds. */
+  /**
+   * Resolves with true as soon as no worker has the file open, or with false after a few seconds.
+   */
   untilClosed(identity: Identity): Promise<boolean>
   remove(identity: Identity): Promise<void>
 }

@@ -4,7 +4,9 @@ import { keepReachable } from '../base/keep-reachable.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
 
-/** True if the browser has refused a write for lack of space. A worker reports that only as text. */
+/**
+ * True if the browser has refused a write for lack of space. A worker reports that only as text.
+ */
 export const isOutOfSpace = (error: unknown): boolean => String(error).includes('QuotaExceededError')
 
 export const estimate = async (): Promise<StorageEstimate> =>
@@ -19,7 +21,9 @@ export async function hasRoom(bytes: number): Promise<boolean> {
   return bytes <= quota - usage && !(await allocate(bytes).catch(isOutOfSpace))
 }
 
-/** Allocates a file of this size, and deletes it. Unlike IndexedDB, that frees the space instantly. */
+/**
+ * Allocates a file of this size, and deletes it. Unlike IndexedDB, that frees the space instantly.
+ */
 async function allocate(bytes: number): Promise<void> {
   const root = await navigator.storage.getDirectory()
   await navigator.locks.request(PROBE_FOLDER, async () => {

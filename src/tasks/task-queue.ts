@@ -206,8 +206,9 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     // `place` orders this call among the `add` calls for the same task group (the option `group`).
     // It is null unless this call, or an earlier one for that group, is storing files.
     const place = this.#sequence.groups.enter(record.group, value.files.length > 0)
-    // `turn` orders this call's write among the keeper's writes to the queue. Storing files may take
-    // minutes, so a call with files gets no turn, and does not hold up the calls for other groups.
+    // `turn` orders this call's write among the keeper's writes to the queue. Storing files may
+    // take minutes, so a call with files gets no turn, and does not hold up the calls for other
+    // groups.
     const turn = value.files.length > 0 ? null : this.#sequence.turns.take(!isGuarded)
     try {
       // Validate the input, and enforce `maxPending`. On the first call, `admitTask` also creates

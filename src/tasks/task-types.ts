@@ -529,8 +529,8 @@ export interface WorkerOptions {
   readonly whenHidden?: 'keep' | 'pause' | 'return'
   /**
    * Holds a screen wake lock while the worker has tasks or sends their results, and for 5 s after
-   * that, so that a phone does not lock and suspend the page. A hidden page loses the lock, and takes
-   * it again when it is shown. If the browser refuses it, the work continues without it.
+   * that, so that a phone does not lock and suspend the page. A hidden page loses the lock, and
+   * takes it again when it is shown. If the browser refuses it, the work continues without it.
    *
    * @defaultValue false
    */

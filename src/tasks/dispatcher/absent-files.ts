@@ -17,7 +17,9 @@ export class AbsentFiles {
   readonly #tasks: TaskIndex
   readonly #workers: WorkerIndex
   readonly #nodeAt: DispatcherContext['nodeAt']
-  /** Describes the browsers that were online at the last look. Null if tasks were set aside since. */
+  /**
+   * Describes the browsers that were online at the last look. Null if tasks were set aside since.
+   */
   #online: string | null = null
   #lookAt = 0
 

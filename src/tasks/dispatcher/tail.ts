@@ -12,7 +12,9 @@ const SLOW_FACTOR = 2
 const SLACK = 100
 /** The transfer of a file of up to so many bytes is mostly latency. */
 const SMALL_FILE: number = 128 * 1024
-/** A task waits for a faster worker's overdue run for this share of what the slow worker would need. */
+/**
+ * A task waits for a faster worker's overdue run for this share of what the slow worker would need.
+ */
 const PATIENCE = 0.2
 
 /**

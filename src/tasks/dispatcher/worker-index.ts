@@ -3,7 +3,10 @@ import type { WorkerLoad } from './choose-worker.ts'
 import { Failures } from './failures.ts'
 import { LoadedJobs } from './loaded-jobs.ts'
 
-/** A successful run: the milliseconds from its start to its result, and the bytes of its input's files. */
+/**
+ * A successful run: the milliseconds from its start to its result, and the bytes of its input's
+ * files.
+ */
 interface Turnaround {
   readonly took: number
   readonly bytes: number

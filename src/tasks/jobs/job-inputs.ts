@@ -138,7 +138,9 @@ export class JobInputs {
     this.phase = 'adding'
   }
 
-  /** Like `compare`, but leaves a collection unread, since any input may still have to be stored. */
+  /**
+   * Like `compare`, but leaves a collection unread, since any input may still have to be stored.
+   */
   verify(tracker: JobTracker, signal: AbortSignal | undefined): Promise<void> {
     return new JobInputs(this.#job, this.#source).compare(tracker, signal)
   }

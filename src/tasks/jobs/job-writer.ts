@@ -177,7 +177,8 @@ export class JobWriter {
     this.#batcher.flush()
     while (this.#writes > 0) await this.#news.wait()
     if (this.#failure !== null) throw this.#failure.error
-    // While this page was away, another call has dropped unreadable items without adding them again.
+    // While this page was away, another call has dropped unreadable items without adding them
+    // again.
     if (this.#ledger.size < inputs.count) throw new JobIncompleteError(this.#key.job)
   }
 

@@ -48,7 +48,8 @@ export class OnlyHere {
     this.#unread.clear()
     const holders = await holdersOf(client, files)
     for (const [at, { id }] of files.entries()) {
-      // A file without a record belongs to a task that has just changed, and counts until that is read.
+      // A file without a record belongs to a task that has just changed, and counts until that is
+      // read.
       if (holders[at]?.every((browser) => browser === this.#browser)) continue
       for (const task of this.#users.get(id) ?? []) this.#unlink(task, id)
     }

@@ -118,8 +118,8 @@ export class FileSubmitter {
   }
 
   /**
-   * Decides whether the task is written before its copy. A job's item is, unless only other browsers
-   * can run it: its copy is then no spare one, but the transfer that its worker waits for.
+   * Decides whether the task is written before its copy. A job's item is, unless only other
+   * browsers can run it: its copy is then no spare one, but the transfer that its worker waits for.
    */
   async #route(record: TaskRecord, { signal, mayStartEarly = false, onHeadStart }: FileTaskOptions): Promise<Route> {
     const workers = await unlessAborted(this.#workersFor(record), signal)

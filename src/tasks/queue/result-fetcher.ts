@@ -14,7 +14,10 @@ import { copyResult } from './result-copies.ts'
 
 /** How many results have their files prefetched ahead of the reader. */
 const FETCHED_AHEAD = 8
-/** The pause before an unreachable result is tried again, in milliseconds. It grows with their number. */
+/**
+ * The pause before an unreachable result is tried again, in milliseconds. It grows with their
+ * number.
+ */
 const RETRY_AFTER = 1000
 const RETRY_AFTER_EACH = 5
 
@@ -27,7 +30,9 @@ interface FetcherParts<Task> {
   readonly context: QueueContext
   readonly paths: QueuePaths
   readonly signal: AbortSignal
-  /** True for a task that the reader needs before all others, so that it must not wait for a place. */
+  /**
+   * True for a task that the reader needs before all others, so that it must not wait for a place.
+   */
   readonly isNext: (task: Task) => boolean
   /** `read` returns the result or throws, and frees the task's place. */
   readonly onFetched: (task: Task, read: () => unknown) => void
@@ -91,7 +96,8 @@ export class ResultFetcher<Task extends DoneTask> {
   async #fetch(task: Task): Promise<void> {
     const { context, paths, signal, onReplaced } = this.#parts
     const { id, record } = task
-    // A transfer needs seconds to find that it has no source. Once one has, the tree is asked first.
+    // A transfer needs seconds to find that it has no source. Once one has, the tree is asked
+    // first.
     const lookUp = (session: QueueContext) => unreachableFile(session, filesOf(record.value))
     const known = this.unreachable.size > 0 ? await acrossSessions(context, lookUp, signal) : null
     const missing = known ?? (await this.#transfer(task))

@@ -92,7 +92,10 @@ function localResult({ id, record, handle }: EndedTask): unknown {
   return saved()
 }
 
-/** Yields the results that are not in `yielded`. Ends early if a task with files has lost its result. */
+/**
+ * Yields the results that are not in `yielded`. Ends early if a task with files has lost its
+ * result.
+ */
 async function* onePass<Result extends ItemResult<unknown>>(
   context: QueueContext,
   paths: QueuePaths,
@@ -104,7 +107,9 @@ async function* onePass<Result extends ItemResult<unknown>>(
   const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
   const news = new WakeSignal()
   signal.addEventListener('abort', () => news.wake())
-  /** The ended tasks that have not been read. It is no array, because `shift` is slow on a long one. */
+  /**
+   * The ended tasks that have not been read. It is no array, because `shift` is slow on a long one.
+   */
   const unread = new Set<EndedTask>()
   /** Those of them that can be read, each with a function that returns the result or throws. */
   const ready = new Map<EndedTask, () => unknown>()

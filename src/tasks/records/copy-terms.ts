@@ -13,7 +13,9 @@ const tagOf = (browser: string): string => (fnv1a(browser) >>> 8).toString(16).p
 export const withOrigin = (nonce: string, browser: string | undefined): string =>
   browser === undefined ? nonce : tagOf(browser) + nonce.slice(6)
 
-/** Returns the browser that has added the task, if the record names it or it is the browser `here`. */
+/**
+ * Returns the browser that has added the task, if the record names it or it is the browser `here`.
+ */
 export const originOf = ({ near, nonce }: TaskRecord, here?: string): string | undefined =>
   near?.at(-1) ?? (here !== undefined && nonce.startsWith(tagOf(here)) ? here : undefined)
 

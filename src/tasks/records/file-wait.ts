@@ -10,6 +10,8 @@ export const MISSING_FILE = 'FileAway'
 export const lacksFiles = ({ state, delay, failure }: TaskRecord): boolean =>
   state === 'wait' && delay > 0 && failure?.name === MISSING_FILE
 
-/** True if the task's last worker has returned it because that browser had no space for its files. */
+/**
+ * True if the task's last worker has returned it because that browser had no space for its files.
+ */
 export const lackedSpace = (record: TaskRecord): boolean =>
   lacksFiles(record) && record.failure?.code === 'QuotaExceeded'

@@ -16,9 +16,10 @@ export interface ResultPlace {
 
 /**
  * Takes a completed record that has its input, and returns it without the input unless that is
- * still needed. An item needs it until each file of its result is in two browsers. The adding browser
- * alone suffices if `isInputOnlyHere`, because the input would be lost with the result. A task outside
- * a job needs it unless a gateway has the files, or the adding browser does and the input takes space.
+ * still needed. An item needs it until each file of its result is in two browsers. The adding
+ * browser alone suffices if `isInputOnlyHere`, because the input would be lost with the result. A
+ * task outside a job needs it unless a gateway has the files, or the adding browser does and the
+ * input takes space.
  */
 export function withNeededInput(
   id: string,

@@ -147,7 +147,8 @@ async function writeRecord(client: ZnodeClient, upload: Upload, isNew: boolean):
   if (!isNew) return void (await changeHolders(client, id, (holders) => [...holders, ...upload.holders]))
   const path = recordPath(id)
   try {
-    // A shared file belongs to no single task, so the `owner` in its record is the record's own path.
+    // A shared file belongs to no single task, so the `owner` in its record is the record's own
+    // path.
     await untilAnswered(client, () => client.create(path, upload.record(path)))
   } catch (error) {
     if (!hasCode(error, 'NodeExists')) throw error

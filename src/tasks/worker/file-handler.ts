@@ -29,8 +29,8 @@ import { UnfitError } from './unfit-error.ts'
  * browsers' own storage, outside the log.
  *
  * If no open browser has an input file, the task should wait in the queue instead of occupying a
- * slot. The dispatcher sees to that, but a holder may be online and yet unreachable. The worker then
- * returns the task with a delay, as it does if it has no space. Neither case uses up a retry.
+ * slot. The dispatcher sees to that, but a holder may be online and yet unreachable. The worker
+ * then returns the task with a delay, as it does if it has no space. Neither case uses up a retry.
  *
  * A run's *lease* is the znode at `task.token.path` that assigns the attempt to this worker. The
  * task's *record* is its own znode.

@@ -37,8 +37,8 @@ export class StorageLoss {
   }
 
   /**
-   * Reports a loss if the Blobs have died, or returns null where they cannot. Await it before a task
-   * is blamed, because a handler may fail before the replica notices anything.
+   * Reports a loss if the Blobs have died, or returns null where they cannot. Await it before a
+   * task is blamed, because a handler may fail before the replica notices anything.
    */
   check(): Promise<void> | null {
     return this.#canary && this.#check(this.#canary)

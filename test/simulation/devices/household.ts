@@ -1,5 +1,6 @@
-// Runs one job with files on a few unequal devices in virtual time. Replicas, links, the dispatcher,
-// queues and file hosts are the product's. The first device leads, and the server has the vote.
+// Runs one job with files on a few unequal devices in virtual time. Replicas, links, the
+// dispatcher, queues and file hosts are the product's. The first device leads, and the server has
+// the vote.
 import { setMaxListeners } from 'node:events'
 import { Device } from '../../../bench/pool/device.ts'
 import { addGuests } from '../../../bench/pool/virtual-guests.ts'
@@ -16,7 +17,9 @@ const SLEEP = 20_000
 
 export interface Work {
   readonly items: number
-  /** The mean size of an input; they vary from half to one and a half times that. 0 means numbers. */
+  /**
+   * The mean size of an input; they vary from half to one and a half times that. 0 means numbers.
+   */
   readonly inputBytes: number
   /** 0 means numbers. */
   readonly resultBytes: number

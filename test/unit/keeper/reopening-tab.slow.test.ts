@@ -159,7 +159,10 @@ test('after the browser closes the database, a new replica starts and takes over
   expect([await kept, page.attempts(), page.released, page.told]).toEqual(['kept', 3, ['first'], []])
 })
 
-/** Fails each replica after it has run for `lasts` milliseconds. Returns the pauses before the restarts. */
+/**
+ * Fails each replica after it has run for `lasts` milliseconds. Returns the pauses before the
+ * restarts.
+ */
 async function failRepeatedly(lasts: number, times: number) {
   await import('../../../src/keeper/tab/closed-storage.ts')
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] })

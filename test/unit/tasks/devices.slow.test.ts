@@ -184,7 +184,9 @@ describe('the results of a phone', () => {
     expect(await tabs.until(textsOf(job))).toEqual(numbers(60).map(String))
   })
 
-  /** The phone does all items, in batches that split, while it cannot reach the laptop, and leaves. */
+  /**
+   * The phone does all items, in batches that split, while it cannot reach the laptop, and leaves.
+   */
   async function lostJob(): Promise<Job<Blob>> {
     await tabs.until(phone.queue.worker({ render: renderOn(phone) }))
     const job = await tabs.until(laptop.queue.map('render', numbers(80)))
