@@ -16,8 +16,8 @@ export const SCALE_MUTANTS: readonly Mutant[] = [
     'log-not-cut-by-size',
     'large values that are written often fill the disk, because only the number of entries counts',
     'replica/disk',
-    '!(isLong || isLarge)',
-    '!isLong',
+    'isLong || isLarge',
+    'isLong',
   ),
   shownBy(
     'tree/prepare',
