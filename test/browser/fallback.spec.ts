@@ -1,7 +1,11 @@
 // Every role falls back to the signaling server's relay, however WebRTC fails.
 
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import type { Keeper } from '../../src/index.ts'
 import { SignalServer } from '../../src/node/index.ts'
+import { freePort, Program } from '../integration/servers/process.ts'
 import { FAULTS, Firewall, hideCandidates, removeWebRtc } from './broken-webrtc.ts'
 import { expect, type Page } from './fixtures.ts'
 import { loadRelease } from './in-page.ts'
@@ -145,6 +149,44 @@ test('without WebRTC and without a relay, each role learns both causes', async (
     await expect.poll(() => noticesOf(visitor, causes), SOON).not.toEqual([])
   }
   expect(await noticesOf(visitor, /TURN|firewall/)).toEqual([])
+})
+
+test('each relayed role reports a silent STUN server and a wrong TURN secret once', async ({
+  atEnd,
+  browsers,
+  servers,
+}) => {
+  const silent = createSocket('udp4')
+  await once(silent.bind(0, HERE.host), 'listening')
+  atEnd(() => silent.close())
+  const port = await freePort()
+  const flags = `-n -L ${HERE.host} -E ${HERE.host} -p ${port} --use-auth-secret --static-auth-secret right -r test --no-stun --no-tls --no-dtls --no-cli -l stdout`
+  const coturn = new Program('turnserver', [
+    ...flags.split(' '),
+    `--pidfile=${servers.folder}/pid`,
+    `--db=${servers.folder}/db`,
+  ])
+  atEnd(() => coturn.stop())
+  const listens = (): Promise<boolean> => {
+    const socket = connect(port, HERE.host)
+    return once(socket, 'connect')
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => socket.destroy())
+  }
+  await expect.poll(listens, SOON).toBe(true)
+  const stun = `stun:${HERE.host}:${silent.address().port}`
+  const turn = `turn:${HERE.host}:${port}`
+  const url = await signalWith({ ice: [stun, turn], turnSecret: 'wrong', turnPublic: true }, atEnd)
+  const [owner, visitor] = (await browsers(2)) as [Page, Page]
+  await visitor.evaluate(hideCandidates)
+  await Promise.all(ROLES.map(async (role) => work(visitor, role, await invite(owner, role, url))))
+  const faults = [`${stun} does not answer (code 701)`, `${turn} refuses the credentials (code 401)`]
+  const expected = ROLES.flatMap(() => faults.map((fault) => expect.stringContaining(fault)))
+  for (const page of [visitor, owner])
+    await expect.poll(() => noticesOf(page, /LinkFailed.*\(code/), SOON).toEqual(expected)
 })
 
 test('a guest with a wrong clock is served, and cut connections do not count against its task', async ({

@@ -172,6 +172,13 @@ test.describe('pages of different browsers', () => {
   test('a newcomer that connects slowly, as hidden pages do, is not refused because another page has another secret', async ({
     browsers,
   }) => {
+    // A relay would end the slow attempt early.
+    await server.close()
+    server = await SignalServer.start({
+      listen: { host: '127.0.0.1', port: 0 },
+      founding: { youth: 0 },
+      linkBytesPerSecond: 0,
+    })
     const [member, stranger, slow] = (await browsers(3)) as [Page, Page, Page]
     await open(member, 'knocks', { signaling: signaling(), secret: 'of today' })
     await slow.evaluate(() => {
