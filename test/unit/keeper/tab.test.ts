@@ -48,6 +48,7 @@ function pageOf(
   const died: KeeperError[] = []
   const host = {
     terminate: () => undefined,
+    clientChannel: () => new MessageChannel(),
     died: (why: KeeperError) => void died.push(why),
     call: async (): Promise<unknown> => null,
     replica: new Proxy({}, { get: () => () => host.call() }),
