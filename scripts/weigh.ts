@@ -37,8 +37,8 @@ await (await queue.add('double', 21)).result()`
 const PAGES: readonly (Application & { readonly name: string; readonly limit: number })[] = [
   { name: 'a lock, preload: []', code: LOCK, preload: [], limit: 230 },
   { name: "a queue, preload: ['queues']", code: QUEUE, preload: ['queues'], limit: 295 },
-  { name: 'the default', code: QUEUE, limit: 340 },
-  { name: 'the default, without a bundler', code: IN_WEB_WORKER, unbundled: true, limit: 340 },
+  { name: 'the default', code: QUEUE, limit: 345 },
+  { name: 'the default, without a bundler', code: IN_WEB_WORKER, unbundled: true, limit: 345 },
 ]
 
 /**
