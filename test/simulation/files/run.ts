@@ -228,7 +228,7 @@ export class FilesRun {
           throw new KeeperError(error.code ?? 'Closed', error.message)
         })
       }
-      const queue = new TaskQueue<Jobs>({ ...watcher, files: { open } } as never, 'q')
+      const queue = new TaskQueue<Jobs>({ ...watcher, files: { open, copy: async () => null } } as never, 'q')
       for (;;) {
         try {
           const result = await queue.handle('look', id).result()
