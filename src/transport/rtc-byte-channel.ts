@@ -4,6 +4,12 @@ import type { ByteChannel } from './byte-channel.ts'
 import { FlowControl } from './flow-control.ts'
 
 /**
+ * A peer whose page bridges the channel sends no reports, so only the browser's event wakes a
+ * sender. Its threshold, in bytes, must be below the smallest send window of a file transfer.
+ */
+const LOW_WITHOUT_REPORTS: number = 16 * 1024
+
+/**
  * Wraps a WebRTC data channel that was transferred into this worker, or that a gateway created.
  * Call it in the same event-loop task in which the channel arrived, because handlers that are
  * attached later miss earlier frames.
@@ -30,7 +36,7 @@ class RtcByteChannel implements ByteChannel {
   constructor(channel: RTCDataChannel) {
     this.#channel = channel
     channel.binaryType = 'arraybuffer'
-    channel.bufferedAmountLowThreshold = LIMITS.linkBufferedBytesMax / 4
+    channel.bufferedAmountLowThreshold = LOW_WITHOUT_REPORTS
     channel.onopen = () => this.#opened()
     channel.onmessage = ({ data }: MessageEvent<unknown>) => {
       if (!this.#open || (typeof data === 'string' && this.#takeReport(data))) return
@@ -57,6 +63,7 @@ class RtcByteChannel implements ByteChannel {
 
   /** Starts the reports. Called once the handshake has shown that the peer supports them. */
   beginFlowControl(): void {
+    this.#channel.bufferedAmountLowThreshold = LIMITS.linkBufferedBytesMax / 4
     this.#report(this.#flow.begin())
   }
 
