@@ -73,7 +73,7 @@ export class WorkerHost {
   private constructor(worker: Worker) {
     this.#worker = worker
     this.#directPort = isWebKit() ? directPorts(worker) : null
-    this.#service = Comlink.wrap<Answering<ReplicaService>>(worker)
+    this.#service = withKeptMethods(Comlink.wrap<Answering<ReplicaService>>(worker))
     worker.addEventListener('message', ({ data }: MessageEvent<Partial<EventMessage> | null>) => {
       if (data?.event !== undefined && !this.#life.isOver) this.#onevent(data.event)
     })
@@ -307,3 +307,14 @@ export const noticeCode = (error: KeeperError): KeeperEvents['notice']['code'] =
   error.code === 'StorageFailed' || error.code === 'UpdateNeeded' || error.code === 'WrongSecret'
     ? error.code
     : 'WorkerFailed'
+
+/**
+ * Comlink creates a proxy with a finalizer for each property access, and Chromium evicts a page
+ * from the back/forward cache if a finalizer runs there. So each method's proxy is kept and reused.
+ */
+function withKeptMethods<T extends object>(remote: T): T {
+  const methods = new Map<PropertyKey, unknown>()
+  return new Proxy({} as T, {
+    get: (_, name) => methods.get(name) ?? methods.set(name, Reflect.get(remote, name)).get(name),
+  })
+}
