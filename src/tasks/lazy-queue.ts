@@ -133,7 +133,7 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
     name: K,
     input: M[K]['in'],
     options?: AddOptions,
-  ): Promise<TaskHandle<M[K]['out']>> {
+  ): Promise<TaskHandle<M[K]['out'], M[K]['in']>> {
     if (this.#queue !== null) return this.#queue.add(name, input, options)
     const [copiedInput, copied] = [new CopiedInput(input) as M[K]['in'], copyOptions(options)]
     return (await this.#opened(copied)).add(name, copiedInput, copied)
@@ -171,7 +171,7 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
     return (await this.#opened(copied)).worker(handlers, copied)
   }
 
-  handle<K extends keyof M & string>(name: K, id: string): TaskHandle<M[K]['out']> {
+  handle<K extends keyof M & string>(name: K, id: string): TaskHandle<M[K]['out'], M[K]['in']> {
     if (this.#queue !== null) return this.#queue.handle(name, id)
     const handle = async (options?: unknown) => (await this.#opened(options)).handle(name, id)
     return new LazyHandle(checkWord('id', id), handle)
@@ -182,6 +182,12 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
     checkQuery(query)
     const copied = copyOptions(query)
     return this.#stream((queue) => queue.tasks(copied), copied)
+  }
+
+  watchTasks(query: TaskQuery = {}): AsyncGenerator<readonly TaskReport[], void, undefined> {
+    checkQuery(query)
+    const copied = copyOptions(query)
+    return this.#stream((queue) => queue.watchTasks(copied), copied)
   }
 
   events(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<QueueEvent, void, undefined> {
@@ -215,11 +221,12 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
 }
 
 /** A stand-in for a TaskHandle, while the queue's lazy chunk is still loading. */
-class LazyHandle<Out> extends Opaque implements TaskHandle<Out> {
+class LazyHandle<Out, In> extends Opaque implements TaskHandle<Out, In> {
   readonly id: string
-  readonly #handle: (options?: unknown) => Promise<TaskHandle<Out>>
-  readonly #later = laterMethods<TaskHandle<Out>>((options) => this.#handle(options))
+  readonly #handle: (options?: unknown) => Promise<TaskHandle<Out, In>>
+  readonly #later = laterMethods<TaskHandle<Out, In>>((options) => this.#handle(options))
   readonly result = this.#later('result')
+  readonly input = this.#later('input')
   readonly state = this.#later('state')
   readonly report = this.#later('report')
   readonly retry = this.#later('retry')
@@ -228,7 +235,7 @@ class LazyHandle<Out> extends Opaque implements TaskHandle<Out> {
   readonly cancel = this.#later('cancel')
   readonly delete = this.#later('delete')
 
-  constructor(id: string, handle: (options?: unknown) => Promise<TaskHandle<Out>>) {
+  constructor(id: string, handle: (options?: unknown) => Promise<TaskHandle<Out, In>>) {
     super()
     this.id = id
     this.#handle = handle

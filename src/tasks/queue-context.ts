@@ -8,9 +8,11 @@ import type { QueueExtras } from './queue/extras.ts'
 /** `frozen`: the browser may suspend the page's code at any moment, and may never resume it. */
 export type PageState = 'visible' | 'hidden' | 'frozen'
 
-/** Whether the page is visible, as the browser reports it. */
+/** Whether the page is visible and online, as the browser reports it. */
 export interface PageLifecycle {
   readonly state: PageState
+  /** True while `navigator.onLine` is false. */
+  readonly isOffline?: boolean
   onChange(listener: () => void, options: { readonly signal: AbortSignal }): void
   /**
    * Watches for navigation until the signal aborts, because a browser may cancel a page's requests

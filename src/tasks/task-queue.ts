@@ -99,6 +99,7 @@ const WORKER: WrongNames<WorkerOptions> = {
   slots: 'concurrency parallel',
   labels: 'tags requires',
   whenHidden: 'hidden onHidden',
+  whileOnline: 'online onlineOnly networkMode requiresNetwork',
   keepAwake: 'wakeLock noSleep',
   speculative: 'speculate speculation backups hedge',
   renewAfter: 'maxTasks maxTasksPerChild recycle',
@@ -190,7 +191,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     name: K,
     input: M[K]['in'],
     options: AddOptions = {},
-  ): Promise<TaskHandle<M[K]['out']>> {
+  ): Promise<TaskHandle<M[K]['out'], M[K]['in']>> {
     this.#checkOpen()
     const { record, value } = this.#draft(name, input, checkAddOptions(options), this.#valueLimit)
     const id = options.id === undefined ? this.#nextId() : checkWord('id', options.id)
@@ -552,10 +553,11 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
 
   /** Registers a worker for the executor's handlers, and tracks it until it ends. */
   async #offer(executor: Executor, options: WorkerOptions): Promise<TaskWorker> {
-    const { slots = 1, speculative = false, whenHidden = 'keep', keepAwake = false } = options
+    const { slots = 1, speculative = false, whenHidden = 'keep', keepAwake = false, whileOnline = false } = options
     const sharesCores = slots === 'cores'
     if (typeof slots === 'string' && !sharesCores) throw refuse('slots', "must be a number or 'cores'")
     if (typeof keepAwake !== 'boolean') throw refuse('keepAwake', 'must be true or false')
+    if (typeof whileOnline !== 'boolean') throw refuse('whileOnline', 'must be true or false')
     if (typeof speculative !== 'boolean') throw refuse('speculative', 'must be true or false')
     const record = {
       slots: sharesCores ? machineCores() : checkInteger('slots', slots ?? 1, 1, SLOTS_MAX),
@@ -574,6 +576,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       valueLimit: this.#valueLimit,
       whenHidden,
       keepAwake,
+      whileOnline,
     })
     const worker = await openedUnlessAborted(opening, options.signal)
     this.#workers.add(worker)
@@ -603,11 +606,11 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
 
   /**
    * Returns a handle for the task with this id, without checking that the task exists. The name
-   * only determines the TypeScript type of the result.
+   * only determines the TypeScript types of the input and the result.
    *
    * @throws `KeeperError` with `BadArguments` if `id` is not a valid task id.
    */
-  handle<K extends keyof M & string>(_name: K, id: string): TaskHandle<M[K]['out']> {
+  handle<K extends keyof M & string>(_name: K, id: string): TaskHandle<M[K]['out'], M[K]['in']> {
     return new QueuedTask(this.#context, this.#paths, checkWord('id', id))
   }
 

@@ -74,7 +74,7 @@ export interface AddOptions {
   readonly runAt?: Date | number
   /**
    * How many times the task is retried after a failed attempt, or an object that also sets the
-   * backoff.
+   * backoff. `Infinity` sets no limit.
    *
    * @defaultValue 0
    */
@@ -209,12 +209,71 @@ export type TaskItem<M extends TaskMap<M>> = {
  */
 export type TaskState = 'waiting' | 'delayed' | 'blocked' | 'running' | 'done' | 'failed' | 'cancelled'
 
+/**
+ * Why a task is in its state. A code keeps its meaning, but later releases may add codes.
+ *
+ * | State | Code | Meaning |
+ * | --- | --- | --- |
+ * | `waiting` | `no-dispatcher` | No leader is in charge of the queue yet |
+ * | | `queue-paused`, `timed-pause` | `queue.pause` was called without, or with, `for` |
+ * | | `group-stopped` | An earlier task of its group has failed, with `stopOnFailure` |
+ * | | `group-order` | It is behind another task of its ordered group |
+ * | | `group-held` | Its group has a concurrency of 0 |
+ * | | `no-worker` | No worker has its handler and labels, and can read its input |
+ * | | `worker-outdated` | Its workers run a release of Tabkeeper that is too old |
+ * | | `worker-unfit` | Its workers have returned it, because they cannot run it |
+ * | | `worker-offline`, `worker-paused`, `worker-hidden` | No suitable worker takes tasks. The first cause that any of them has is reported |
+ * | | `worker-unavailable` | The same, for another cause, such as closing |
+ * | | `no-slot`, `slot-or-limit` | It waits for a free slot; or possibly for a configured limit |
+ * | `waiting`, `delayed` | `input-unavailable` | No open browser has its files, or there is no space for them |
+ * | `delayed` | `start-time`, `backoff`, `retry-after` | It waits for `delay` or `runAt`; for its next attempt; or as `RetryAfter` has asked |
+ * | `blocked` | `dependency` | A task or job in `after` has not ended |
+ * | | `dependency-failed`, `replaced` | It is about to fail; or to be cancelled for a newer duplicate |
+ * | `done` | `result-unavailable` | No open browser has a file of its result |
+ * | any other | `running`, `done`, `failed`, `cancelled` | The state itself |
+ */
+export type TaskReasonCode =
+  | 'no-dispatcher'
+  | 'queue-paused'
+  | 'timed-pause'
+  | 'group-stopped'
+  | 'group-order'
+  | 'group-held'
+  | 'no-worker'
+  | 'worker-outdated'
+  | 'worker-unfit'
+  | 'worker-offline'
+  | 'worker-paused'
+  | 'worker-hidden'
+  | 'worker-unavailable'
+  | 'no-slot'
+  | 'slot-or-limit'
+  | 'input-unavailable'
+  | 'start-time'
+  | 'backoff'
+  | 'retry-after'
+  | 'dependency'
+  | 'dependency-failed'
+  | 'replaced'
+  | 'result-unavailable'
+  | 'running'
+  | 'done'
+  | 'failed'
+  | 'cancelled'
+
 /** A snapshot of a task: its state, the reason for that state, its progress and its failures. */
 export interface TaskReport {
   /** The task's id. */
   readonly id: string
   /** The task's name, which selects its handler. */
   readonly name: string
+  /** The task's group, or null if it has none. */
+  readonly group: string | null
+  /**
+   * When the task was stored, in milliseconds since 1970 by the leader's clock. To sort tasks, use
+   * `order: 'added'`, which depends on no clock.
+   */
+  readonly addedAt: number
   /** The task's state. */
   readonly state: TaskState
   /**
@@ -223,6 +282,8 @@ export interface TaskReport {
    * this and names the device that has the file.
    */
   readonly reason: string
+  /** A stable code for `reason`, whose wording may change. Use it to show your own text. */
+  readonly reasonCode: TaskReasonCode
   /**
    * The number of the running or next attempt, from 0. Once the task is done, the number of the
    * attempt that completed it.
@@ -256,9 +317,9 @@ export interface TaskReport {
   readonly copies: number | null
 }
 
-/** The options of {@link TaskHandle.result}. */
+/** The options of {@link TaskHandle.result} and {@link TaskHandle.input}. */
 export interface ResultOptions extends WaitOptions {
-  /** Reports the progress of fetching the result's files, in bytes. */
+  /** Reports the progress of fetching the value's files, in bytes. */
   readonly onProgress?: ((progress: FileProgress) => void) | undefined
 }
 
@@ -269,7 +330,7 @@ export interface ResultOptions extends WaitOptions {
  * All methods reject with a {@link KeeperError} `NoNode` if the task does not exist, or ended so
  * long ago that the queue has deleted it.
  */
-export interface TaskHandle<Out> {
+export interface TaskHandle<Out, In = unknown> {
   /** The task's id. */
   readonly id: string
   /**
@@ -296,6 +357,17 @@ export interface TaskHandle<Out> {
    * ```
    */
   result(options?: ResultOptions): Promise<Out>
+  /**
+   * Resolves with the input of a task that has not succeeded, once its files are in this browser.
+   * It is the value that was sent: no schema is applied.
+   *
+   * @throws `KeeperError` with `NoNode` if the task does not exist or its input is gone, because it
+   * is done or a newer duplicate has replaced it.
+   * @throws `KeeperError` with `BadArguments` for a job, or a batch of its items.
+   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand, and with the storage
+   * errors of {@link TaskHandle.result}.
+   */
+  input(options?: ResultOptions): Promise<In>
   /** Resolves with the task's current state. */
   state(): Promise<TaskState>
   /**
@@ -527,6 +599,17 @@ export interface WorkerOptions {
    * @defaultValue `'keep'`
    */
   readonly whenHidden?: 'keep' | 'pause' | 'return'
+  /**
+   * Takes no tasks while the browser is offline (`navigator.onLine`). Running tasks continue. If an
+   * attempt fails and the browser was offline at any time during it, the task returns to the queue
+   * without using a retry or waiting for a backoff. An error that forbids retries still fails it.
+   *
+   * A browser can be online and not reach your server, so set `retry` too. Outside a browser, the
+   * worker always counts as online.
+   *
+   * @defaultValue false
+   */
+  readonly whileOnline?: boolean
   /**
    * Holds a screen wake lock while the worker has tasks or sends their results, and for 5 s after
    * that, so that a phone does not lock and suspend the page. A hidden page loses the lock, and

@@ -34,6 +34,7 @@ export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof
     changes.dispatchEvent(new Event('change'))
   }
   document.addEventListener('visibilitychange', () => changes.dispatchEvent(new Event('change')))
+  for (const type of ['online', 'offline']) addEventListener(type, () => changes.dispatchEvent(new Event('change')))
   document.addEventListener('freeze', become(true))
   document.addEventListener('resume', become(false))
   // `capture` makes this run before the listener that stops the page's replica, so that task
@@ -43,6 +44,9 @@ export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof
   return {
     get state(): PageState {
       return frozen ? 'frozen' : document.visibilityState === 'hidden' ? 'hidden' : 'visible'
+    },
+    get isOffline(): boolean {
+      return navigator.onLine === false
     },
     onChange: (listener, { signal }) => changes.addEventListener('change', listener, { signal }),
     watchLeaving,

@@ -156,6 +156,8 @@ export class DispatcherState {
   #config: QueueConfig = {}
   /** The version of `#config`, and the latest version that is known to exist. */
   readonly #configVersion = { known: 0, wanted: 0 }
+  /** The end of a timed pause, or null while there is none. */
+  #pausedUntil: number | null = null
   #now = 0
   #newest = 0
   #collectAt = 0
@@ -181,6 +183,8 @@ export class DispatcherState {
   /** Advances the time, in milliseconds on the leader's clock. Later facts are stamped with it. */
   tick(now: number): void {
     this.#now = Math.max(this.#now, now)
+    if (this.#pausedUntil !== null && this.#pausedUntil <= this.#now)
+      this.config(this.#config, this.#configVersion.known)
     this.#tasks.promote(this.#now)
     this.#forecast.tick(this.#now)
     this.#absent.review(this.#now)
@@ -196,11 +200,15 @@ export class DispatcherState {
     return this.#leases.ofTask(id) !== null
   }
 
-  /** Sets the configuration. `version` is the version of the queue's znode, which stores it. */
-  config(config: QueueConfig, version = this.#configVersion.wanted): void {
+  /**
+   * Sets the configuration. `version` is the version of the queue's znode, which stores it. No task
+   * is assigned before the time `pausedUntil`.
+   */
+  config(config: QueueConfig, version = this.#configVersion.wanted, pausedUntil = 0): void {
     this.#configVersion.known = version
     this.#config = config
-    this.#tasks.configure(config)
+    this.#pausedUntil = pausedUntil > this.#now ? pausedUntil : null
+    this.#tasks.configure(this.#pausedUntil === null ? config : { ...config, paused: true })
   }
 
   /**
@@ -438,6 +446,7 @@ export class DispatcherState {
       reads,
       wakeAt: soonest(
         this.#tasks.nextDue(),
+        this.#pausedUntil,
         this.#isConfigKnown ? this.#tasks.nextReview() : null,
         this.#tasks.ready.nextAt(),
         this.#deadlines.nextAt(),
@@ -548,7 +557,7 @@ export class DispatcherState {
    * because the dispatcher does not control when such runs start.
    */
   get #mayPlanAhead(): boolean {
-    return this.#plansAhead && this.#isConfigKnown && !limitsStarts(this.#config)
+    return this.#plansAhead && this.#isConfigKnown && this.#pausedUntil === null && !limitsStarts(this.#config)
   }
 
   /**

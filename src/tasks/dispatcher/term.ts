@@ -14,6 +14,7 @@ import { COLLECT_AFTER, hasRate, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import { withStops } from '../records/stop-settings.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
+import { pauseEnd } from '../records/timed-pause.ts'
 import { readWorker } from '../records/worker-record.ts'
 import { factsOf, inTerm, type TaskFacts, type TermStart } from '../task-facts.ts'
 import * as transitions from '../transitions.ts'
@@ -170,7 +171,7 @@ export class Term {
         async (ops) => void (await this.#termClient.commitOptional([fence, ...ops])),
       )
     }
-    this.state.config(config, node?.stat.version)
+    this.state.config(config, node?.stat.version, pauseEnd(node, this.start))
   }
 
   /** Resolves once everything that the leader prepared before this call is visible to reads. */

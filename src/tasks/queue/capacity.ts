@@ -1,4 +1,4 @@
-import { EMPTY, fromUtf8 } from '../../base/bytes.ts'
+import { fromUtf8 } from '../../base/bytes.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { warnOnce } from '../../client/known-options.ts'
@@ -9,7 +9,7 @@ import { ensureQueue, findBuckets, readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { type QueueConfig, readConfig } from '../records/queue-config.ts'
-import { encodeStops, KNOWS_STOPS, withStops } from '../records/stop-settings.ts'
+import { encodeStops, isOldDispatcher, withStops } from '../records/stop-settings.ts'
 import { QueueFullError } from '../task-error.ts'
 
 /** The statistics of a queue that has none yet. */
@@ -51,12 +51,15 @@ export function publishedIn(node: NodeData | null): Published {
 }
 
 /** Warns if the queue has a setting that its current dispatcher ignores. */
-export async function warnOfOldLeader(client: ZnodeClient, paths: QueuePaths, config: QueueConfig): Promise<void> {
-  const lead = encodeStops(config) === '' ? null : await readNode(client, paths.lead)
-  if (lead !== null && !fromUtf8(lead.data ?? EMPTY).endsWith(KNOWS_STOPS))
-    warnOnce(
-      `stopOnFailure has no effect in the queue ${paths.name} while Tabkeeper 0.5 or older leads: reload all pages`,
-    )
+export async function warnOfOldLeader(
+  client: ZnodeClient,
+  paths: QueuePaths,
+  config: QueueConfig,
+  isPausing = false,
+): Promise<void> {
+  const setting = isPausing ? 'pause({ for })' : encodeStops(config) && 'stopOnFailure'
+  if (setting !== '' && isOldDispatcher(await readNode(client, paths.lead)))
+    warnOnce(`${setting} has no effect in the queue ${paths.name} while Tabkeeper 0.5 or older leads: reload all pages`)
 }
 
 /** How long the configuration and the statistics are cached, in milliseconds. */

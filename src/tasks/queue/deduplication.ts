@@ -200,13 +200,13 @@ async function overtake(
   const read = (id: string) => readTask(context.client, paths, id)
   const last = await read(latest)
   const earlier = [last, ...(await Promise.all(waitedFor(last).map(read)))]
-  // `facts` reads the leases and the dispatcher's time when they are first needed, and caches them.
+  // `facts` reads the leases when they are first needed, and caches them.
   const facts = new QueueFacts(context, paths)
   const ops: Op[] = []
   for (const one of earlier) {
     if (one === null || one.record.dedup !== dedup) continue
     const { id, record, stat } = one
-    const continues = mode === 'debounce' && !isTerminal(record) && (await runs(one, facts))
+    const continues = mode === 'debounce' && !isTerminal(record) && (await runs(context, paths, one, facts))
     // `marked` is a record that allows no further attempt, and `after` is the record to write, if
     // any.
     const marked = continues || record.state === 'failed' ? withoutFurtherAttempts(record, newest) : null
@@ -232,10 +232,15 @@ function waitedFor(holder: KeyHolder | null): readonly string[] {
 const cancelled = (record: TaskRecord, newest: string): TaskRecord => cancelledRecord(record, `replaced by ${newest}`)
 
 /** True if a worker currently has a lease for this unfinished task. */
-async function runs({ id, record, stat }: KeyHolder, facts: QueueFacts): Promise<boolean> {
+async function runs(
+  context: QueueContext,
+  paths: QueuePaths,
+  { id, record, stat }: KeyHolder,
+  facts: QueueFacts,
+): Promise<boolean> {
   // Shortcut: a task that is not due cannot be running. This saves one read per worker.
   if (hasDelay(record)) {
-    const { now, term } = await facts.time()
+    const { now, term } = await dispatcherTime(context, paths)
     if (dueAt(record, inTerm(term, stat)) > now) return false
   }
   return (await facts.leases()).has(leaseName(id, record.attempt))

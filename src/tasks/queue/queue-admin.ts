@@ -4,13 +4,14 @@
 import { hasCode } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
 import type { Op } from '../../client/api.ts'
+import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { sleep, type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { untilChange } from '../../recipes/node-change.ts'
 import { childrenOf, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import type { QueueStats } from '../dispatcher/state.ts'
-import { checkInteger } from '../names.ts'
+import { checkInteger, checkNumber } from '../names.ts'
 import { ensureQueue, readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
@@ -26,10 +27,12 @@ import {
 import { replacedBy } from '../records/replaced.ts'
 import { encodeStops, withStops } from '../records/stop-settings.ts'
 import { readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
+import { PAUSE_MAX } from '../records/timed-pause.ts'
 import type { TaskReport } from '../task-types.ts'
 import { inputsVersion } from './adding-jobs.ts'
 import { publishedIn, readStats, warnOfOldLeader } from './capacity.ts'
 import { deleteQueue } from './delete-queue.ts'
+import { dispatcherTime, pauseLeft } from './dispatcher-time.ts'
 import { eventTargetOf, type QueueEventTarget } from './queue-event-target.ts'
 import { type QueueEvent, queueEvents } from './queue-events.ts'
 import { untilRightsEnd } from './rights-end.ts'
@@ -38,6 +41,7 @@ import { StoredTask } from './task-handle.ts'
 import { listTasks, readTasks } from './task-list.ts'
 import { checkQuery, type TaskQuery } from './task-query.ts'
 import { QueueFacts } from './task-report.ts'
+import { watchTasks } from './watch-tasks.ts'
 
 /** A task that has failed permanently. The queue keeps its input, so that it can be retried. */
 export interface DeadLetter {
@@ -48,6 +52,20 @@ export interface DeadLetter {
   /** Why the task has failed. */
   readonly failure: TaskFailure
 }
+
+/** The options of {@link TaskQueue.pause}. */
+export interface PauseOptions {
+  /**
+   * How long the pause lasts, in milliseconds by the dispatcher's clock: 0 to 24 days. It ends
+   * even if this page has closed. It never shortens another timed pause, and never ends a manual
+   * one. Schedules continue to add their tasks, and `config().paused` does not change.
+   *
+   * @defaultValue until `resume`
+   */
+  readonly for?: number
+}
+
+const PAUSE: WrongNames<PauseOptions> = { for: 'duration ms timeout delay until' }
 
 /** How often `drained` checks whether jobs have stored their inputs, in milliseconds. */
 const ADDING_PAUSE = 100
@@ -93,6 +111,11 @@ export abstract class QueueAdmin extends Opaque {
    */
   async configure(change: ConfigChange): Promise<QueueConfig> {
     checkChange(change)
+    return this.#configure(change, (left) => left)
+  }
+
+  /** `pause` maps the milliseconds that are left of a timed pause to their new value. */
+  async #configure(change: ConfigChange, pause: (left: number) => number): Promise<QueueConfig> {
     const { client } = this.#context
     await ensureQueue(client, this.#paths)
     for (;;) {
@@ -102,19 +125,20 @@ export abstract class QueueAdmin extends Opaque {
       const current = await withStops(readConfig(data), async () => stops)
       const given = Object.entries({ ...current, ...change }).filter(([, value]) => value !== undefined)
       const next = checkConfig(Object.fromEntries(given))
+      const pausedFor = pause(await pauseLeft({ data, stat }, () => dispatcherTime(this.#context, this.#paths)))
       try {
         const { version } = stat
         // After a lost reply the write is retried. If the first write was applied, the retry fails
         // with BadVersion, and the loop writes the same configuration again.
-        const ops: Op[] = [{ op: 'setData', path: root, data: encodeConfig(next), version }]
+        const ops: Op[] = [{ op: 'setData', path: root, data: encodeConfig(next, pausedFor), version }]
         const names = encodeStops(next)
         if (stops !== null || names !== '') ops.push({ op: stops === null ? 'create' : 'setData', path, data: names })
         const [written] = await untilAnswered(client, () => client.multi(ops))
-        await warnOfOldLeader(client, this.#paths, next)
+        await warnOfOldLeader(client, this.#paths, next, pausedFor > 0)
         // A worker may have a short-lived right to start tasks without asking the dispatcher, and
         // so without regard to the new limits. Wait until all such rights have ended, so that the
         // limits are in force when this call resolves.
-        if (hasLimits(next) && written?.op === 'setData')
+        if ((hasLimits(next) || pausedFor > 0) && written?.op === 'setData')
           await untilRightsEnd(this.#context, this.#paths, written.stat.mzxid)
         return next
       } catch (error) {
@@ -123,14 +147,21 @@ export abstract class QueueAdmin extends Opaque {
     }
   }
 
-  /** Pauses the queue: no task starts on any page until `resume`. Running tasks continue. */
-  async pause(): Promise<void> {
-    await this.configure({ paused: true })
+  /**
+   * Pauses the queue: no task starts on any page until `resume`, or until the time `for` has
+   * passed. Running tasks continue.
+   *
+   * @throws `KeeperError` with `BadArguments` for an invalid `for`.
+   */
+  async pause(options: PauseOptions = {}): Promise<void> {
+    const { for: ms } = checkOptions(options, PAUSE)
+    if (ms !== undefined) checkNumber('for', ms, 0, PAUSE_MAX)
+    await this.#configure(ms === undefined ? { paused: true } : {}, (left) => Math.max(left, ms ?? 0))
   }
 
-  /** Ends a pause, so that waiting tasks are assigned to workers again. */
+  /** Ends a manual and a timed pause, so that waiting tasks are assigned to workers again. */
   async resume(): Promise<void> {
-    await this.configure({ paused: undefined })
+    await this.#configure({ paused: undefined }, () => 0)
   }
 
   /**
@@ -185,9 +216,9 @@ export abstract class QueueAdmin extends Opaque {
   }
 
   /**
-   * Yields a report for each task that matches the query, in no particular order. Tasks are read on
-   * demand, so taking a few from a long queue costs only a few reads. A task that is added or
-   * deleted meanwhile may be missing.
+   * Yields a report for each task that matches the query. Without `order`, tasks come in no
+   * particular order and are read on demand, so taking a few from a long queue costs only a few
+   * reads. A task that is added or deleted meanwhile may be missing.
    *
    * @throws `KeeperError` with `BadArguments` for an invalid query, `Aborted` if its signal
    * aborts, and `SessionExpired` or `Closed` if the session ends.
@@ -203,6 +234,22 @@ export abstract class QueueAdmin extends Opaque {
    */
   tasks(query: TaskQuery = {}): AsyncGenerator<TaskReport, void, undefined> {
     return listTasks(this.#context, this.#paths, checkQuery(query))
+  }
+
+  /**
+   * Yields the list of the matching tasks now and after changes, at most ten times a second, until
+   * you leave the loop. While tasks are unfinished it also yields about once a second, because a
+   * state can change with time. So a list may equal the previous one.
+   *
+   * It scans the queue once, and keeps a summary of each task in memory. After that it reads only
+   * the changed and the listed tasks, so set a `limit` for a long queue. It scans again if it may
+   * have missed changes, as in a new session, or if the limits of groups change.
+   *
+   * @throws `KeeperError` with `BadArguments` for an invalid query, `Aborted` if its signal
+   * aborts, and `SessionExpired` or `Closed` if no new session follows.
+   */
+  watchTasks(query: TaskQuery = {}): AsyncGenerator<readonly TaskReport[], void, undefined> {
+    return watchTasks(this.#context, this.#paths, checkQuery(query))
   }
 
   /**

@@ -7,6 +7,7 @@ import { hasCode, KeeperError } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Op, Stat } from '../../client/api.ts'
+import { refuse } from '../../client/arguments.ts'
 import type { WrongNames } from '../../client/known-options.ts'
 import { warnOnce } from '../../client/known-options.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
@@ -15,6 +16,7 @@ import { WAIT, type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { untilChange, untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered, untilConnected } from '../../recipes/retry.ts'
+import { inputOf } from '../jobs/batch-values.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths } from '../queue-paths.ts'
@@ -31,7 +33,7 @@ import type { FilePart } from '../values/file-part.ts'
 import { filesOf } from '../values/file-part.ts'
 import { fetchValue, missingFileMessage, type TransferOptions } from '../values/files.ts'
 import { previewOf } from '../values/preview.ts'
-import { fromValue, UnfetchedValue, type Value } from '../values/value.ts'
+import { fromValue, hasFiles, UnfetchedValue, type Value } from '../values/value.ts'
 import { keyHolder } from './deduplication.ts'
 import { deleteTask } from './delete-task.ts'
 import { checkOnProgress } from './new-task.ts'
@@ -76,7 +78,7 @@ export const readHandles = new WeakSet<object>()
  * The basic implementation of TaskHandle. It holds no resources, so it needs no closing. If the
  * result has files, `result` returns an UnfetchedValue; the subclass QueuedTask fetches them.
  */
-export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
+export class StoredTask<Out> extends Opaque implements Omit<TaskHandle<Out>, 'input'> {
   readonly id: string
   readonly #context: QueueContext
   readonly #paths: QueuePaths
@@ -297,8 +299,8 @@ interface Known {
 /** The options of `result`, each with wrong names that callers may try, for a warning. */
 const RESULT: WrongNames<ResultOptions> = { ...WAIT, onProgress: 'progress onDownloadProgress' }
 
-/** The TaskHandle that applications get. Its `result` also fetches the result's files. */
-export class QueuedTask<Out> extends StoredTask<Out> {
+/** The TaskHandle that applications get. It also fetches the files of inputs and results. */
+export class QueuedTask<Out, In = unknown> extends StoredTask<Out> implements TaskHandle<Out, In> {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
   readonly #path: string
@@ -311,6 +313,26 @@ export class QueuedTask<Out> extends StoredTask<Out> {
     this.#mayWaitForCopy = mayWaitForCopy
     this.#context = context
     this.#path = paths.record(id)
+  }
+
+  async input(options: ResultOptions = {}): Promise<In> {
+    const { onProgress, signal, timeout } = checkWait(options, RESULT)
+    checkOnProgress(options)
+    using wait = waitSignal(this.#context.clock, { signal, timeout })
+    const { id } = this
+    for (;;) {
+      const node = await readNode(this.#context.client, this.#path, wait.signal)
+      if (node === null) throw noTask(id)
+      const record = decodeRecord(node.data)
+      const entry = entryOf(id, record)
+      if (entry.kind === 'head' || entry.kind === 'batch')
+        throw refuse('id', 'names a job or a batch of its items, which has no single input')
+      if (isTerminal(record) && !isRetryable(record))
+        throw new KeeperError('NoNode', `task ${id} is ${record.state}, and its input is gone`, { path: 'input' })
+      if (!hasFiles(record.value)) return fromValue(record.value) as In
+      const fetched = await this.#fetch(record.value, { signal: wait.signal, onProgress }, 'input')
+      if (fetched !== null) return inputOf(isJobPart(entry) ? entry.range : null, fetched.result) as In
+    }
   }
 
   override async result(options: ResultOptions = {}): Promise<Out> {
@@ -350,12 +372,13 @@ export class QueuedTask<Out> extends StoredTask<Out> {
   }
 
   /**
-   * Fetches the files of the result. Resolves with null if the task is retried or deleted
+   * Fetches the files of the task's value. Resolves with null if that is replaced or deleted
    * meanwhile, because the files may then never arrive.
    */
   async #fetch(
     value: Value,
     { signal, onProgress }: { readonly signal: AbortSignal } & TransferOptions,
+    role: 'input' | 'result' = 'result',
   ): Promise<{ readonly result: unknown } | null> {
     const { client } = this.#context
     const replaced = new AbortController()
@@ -369,7 +392,7 @@ export class QueuedTask<Out> extends StoredTask<Out> {
       () => undefined,
     )
     const onWaiting = ([file]: readonly FilePart[]): void => {
-      if (file !== undefined) warnOnce(`the result of task ${this.id} waits: ${missingFileMessage(file)}`)
+      if (file !== undefined) warnOnce(`the ${role} of task ${this.id} waits: ${missingFileMessage(file)}`)
     }
     try {
       const either = AbortSignal.any([signal, replaced.signal])

@@ -3,10 +3,13 @@ import type { Stat } from '../../client/api.ts'
 import { childrenOf, readNodes } from '../../recipes/nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { BUCKETS, parseLease, type QueuePaths } from '../queue-paths.ts'
+import type { QueueConfig } from '../records/queue-config.ts'
 import { readRecord, type TaskRecord } from '../records/task-record.ts'
+import { factsOf } from '../task-facts.ts'
 import type { TaskReport, TaskState } from '../task-types.ts'
 import { hasFiles, NO_VALUE } from '../values/value.ts'
-import { OPEN, type Wanted } from './task-query.ts'
+import { SortedTasks } from './sorted-tasks.ts'
+import { mayMatch, type Wanted } from './task-query.ts'
 import { QueueFacts, reportOf } from './task-report.ts'
 
 /**
@@ -18,9 +21,9 @@ const READ_FIRST = 32
 const READ_MAX = 1024
 
 /**
- * Implements `queue.tasks`: yields a report for each matching task, in no particular order, each as
- * of the time when it was read. It reads on demand, so taking a few tasks from a long queue costs
- * only a few reads. Throws Aborted as soon as the signal aborts.
+ * Implements `queue.tasks`: yields a report for each matching task, as of the time when it was
+ * read. Without an order it reads on demand, so taking a few tasks from a long queue costs only a
+ * few reads. Throws Aborted as soon as the signal aborts.
  */
 export async function* listTasks(
   context: QueueContext,
@@ -35,22 +38,28 @@ export async function* listTasks(
   }
 }
 
-async function* reportsOf(
+/** Yields the matching reports. `index` saves the scan that a sorted list needs. */
+export async function* reportsOf(
   context: QueueContext,
   paths: QueuePaths,
-  { states, name, limit }: Wanted,
+  wanted: Wanted,
+  index?: SortedTasks,
 ): AsyncGenerator<TaskReport, void, undefined> {
+  const { states, order, limit } = wanted
   let left = limit
   if (left === 0) return
-  let most = READ_FIRST
-  for await (const ids of idsOf(context, paths, states)) {
+  const first = new QueueFacts(context, paths)
+  const sorted = index ?? (order && (await scanTasks(context, paths, wanted, await first.config())))
+  const blockers = sorted ? () => sorted.blockers.advance(first.time) : first.blockers
+  let most = sorted ? Math.min(Math.max(limit, READ_FIRST), READ_MAX) : READ_FIRST
+  for await (const ids of sorted?.candidates(first, most) ?? idsOf(context, paths, states)) {
     for (let from = 0; from < ids.length; from += most, most = Math.min(2 * most, READ_MAX)) {
-      const facts = new QueueFacts(context, paths)
+      const facts = new QueueFacts(context, paths, blockers)
       // Read the leases (the znodes that assign running tasks to workers) before the records, so
       // that a task that ends in between is reported as ended, not as waiting. `facts` caches them.
       await facts.leases()
-      for (const { id, record, stat } of await readTasks(context, paths, ids.slice(from, from + most))) {
-        if ((name !== null && record.name !== name) || !mayBe(record, states)) continue
+      for (const { id, record, stat } of await readTasks(context, paths, ids.slice(from, from + most), wanted.signal)) {
+        if (!mayMatch(record, wanted)) continue
         const report = await reportOf(context, paths, id, record, stat, facts)
         if (!states.has(report.state)) continue
         yield report
@@ -60,12 +69,34 @@ async function* reportsOf(
   }
 }
 
-/**
- * A cheap first filter: false if the task's record (its znode) rules out all of these states. A
- * record has the state `wait` for every unfinished task, which may be in any of the OPEN states.
- */
-const mayBe = (record: TaskRecord, states: ReadonlySet<TaskState>): boolean =>
-  record.state === 'wait' ? OPEN.some((state) => states.has(state)) : states.has(record.state)
+/** Builds the index for a query. */
+export async function scanTasks(
+  context: QueueContext,
+  paths: QueuePaths,
+  wanted: Wanted,
+  config: QueueConfig,
+): Promise<SortedTasks> {
+  const index = new SortedTasks(wanted, config)
+  for await (const ids of idsOf(context, paths, wanted.states))
+    await readInto(index, context, paths, ids, wanted.signal)
+  return index
+}
+
+/** Updates these tasks in the index. Each chunk waits for replies, so the page stays responsive. */
+export async function readInto(
+  index: SortedTasks,
+  context: QueueContext,
+  paths: QueuePaths,
+  ids: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  for (let from = 0; from < ids.length; from += READ_MAX) {
+    const some = ids.slice(from, from + READ_MAX)
+    const tasks = await readTasks(context, paths, some, signal)
+    for (const id of some) index.remove(id)
+    for (const { id, record, stat } of tasks) index.add(factsOf(id, record, stat))
+  }
+}
 
 /** The ids of all tasks that may be in one of these states, in batches. */
 async function* idsOf(
@@ -104,6 +135,7 @@ export async function readTasks(
   { client }: QueueContext,
   paths: QueuePaths,
   ids: readonly string[],
+  signal?: AbortSignal,
 ): Promise<readonly Known[]> {
   const found = new Map<string, Known>()
   const nodes = ids.map((id) => paths.record(id))
@@ -113,6 +145,6 @@ export async function readTasks(
     if (node !== null && record !== null)
       found.set(id, { id, record: hasFiles(record.value) ? record : { ...record, value: NO_VALUE }, stat: node.stat })
   }
-  await readNodes(client, nodes, take)
-  return [...found.values()]
+  await readNodes(client, nodes, take, signal)
+  return ids.flatMap((id) => found.get(id) ?? [])
 }

@@ -5,7 +5,6 @@ import type { SessionId } from '../../base/ids.ts'
 import type { Stat, ZnodeClient } from '../../client/api.ts'
 import { childrenOf } from '../../recipes/nodes.ts'
 import { isSuitable } from '../dispatcher/choose-worker.ts'
-import { OrderedGroups } from '../dispatcher/ordered-groups.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
@@ -21,12 +20,12 @@ import { lacksFiles } from '../records/file-wait.ts'
 import { entryOf, isJobPart, JOB_OPEN } from '../records/job-records.ts'
 import { limitsOf, type QueueConfig, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
-import { withStops } from '../records/stop-settings.ts'
+import { isOldDispatcher, withStops } from '../records/stop-settings.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { isGuest, isKeptFromGuests, isUnfit, KEPT_FROM_GUESTS } from '../records/unfit.ts'
-import { readWorker, type WorkerRecord } from '../records/worker-record.ts'
+import { type IdleCause, readWorker, type WorkerRecord } from '../records/worker-record.ts'
 import { awaited, dueAt, inTerm, type TaskFacts } from '../task-facts.ts'
-import type { TaskReport, TaskState } from '../task-types.ts'
+import type { TaskReasonCode, TaskReport, TaskState } from '../task-types.ts'
 import { isPrefetched } from '../transitions.ts'
 import { holdersOf, unreachableFile } from '../values/file-holders.ts'
 import type { FilePart } from '../values/file-part.ts'
@@ -34,7 +33,8 @@ import { filesOf } from '../values/file-part.ts'
 import { missingFileMessage, partsOf } from '../values/files.ts'
 import { displayPart, hasFiles } from '../values/value.ts'
 import { allFacts } from './all-facts.ts'
-import { dispatcherTime } from './dispatcher-time.ts'
+import { Blockers } from './blockers.ts'
+import { dispatcherTime, pauseLeft } from './dispatcher-time.ts'
 import { isAwaited } from './wait-for-end.ts'
 
 /**
@@ -77,9 +77,10 @@ export async function reportOf(
     if (head !== null) needed.push(...filesOf(head.value))
   }
   const config = waits ? await facts.config() : {}
-  const { state, reason } = stateOf(record, {
+  const { state, reason, reasonCode } = stateOf(record, {
     config,
-    blocker: namesBlocker && limitsOf(config, record.group).ordered ? (await facts.blockers())(id) : null,
+    blocker: namesBlocker && limitsOf(config, record.group).ordered ? (await facts.blockers()).of(id) : null,
+    pausedUntil: waits ? await facts.pausedUntil() : null,
     isDispatched: waits ? await facts.isDispatched() : true,
     workers: waits ? await facts.workers() : [],
     lease,
@@ -101,7 +102,24 @@ export async function reportOf(
   // For each file of the input, the browsers that store it.
   const holders = open && hasFiles(record.value) ? await holdersOf(client, partsOf(record.value)) : null
   const copies = holders && Math.min(...holders.map(({ length }) => length))
-  return { id, name, state, reason, attempt, worker, fails, crashes, progress, log, failure, workerLabels, copies }
+  return {
+    id,
+    name,
+    group: record.group || null,
+    addedAt: stat.ctime,
+    state,
+    reason,
+    reasonCode,
+    attempt,
+    worker,
+    fails,
+    crashes,
+    progress,
+    log,
+    failure,
+    workerLabels,
+    copies,
+  }
 }
 
 /** Everything besides its record that determines a task's state and the reason for it. */
@@ -109,6 +127,8 @@ interface TaskConditions {
   readonly config: QueueConfig
   /** The task behind which it waits in an ordered group. */
   readonly blocker?: TaskFacts | null
+  /** The end of a timed pause that is in force. */
+  readonly pausedUntil: number | null
   /** True if the queue has an active dispatcher. */
   readonly isDispatched: boolean
   readonly workers: readonly KnownWorker[]
@@ -145,9 +165,32 @@ async function runsHere(client: ZnodeClient, facts: QueueFacts): Promise<readonl
   return leases.flatMap(([lease]) => parseLease(lease)?.id ?? [])
 }
 
-interface StateWithReason {
-  readonly state: TaskState
-  readonly reason: string
+type StateWithReason = Pick<TaskReport, 'state' | 'reasonCode' | 'reason'>
+
+const because = (state: TaskState, reasonCode: TaskReasonCode, reason: string): StateWithReason => ({
+  state,
+  reasonCode,
+  reason,
+})
+const waiting = (code: TaskReasonCode, reason: string): StateWithReason => because('waiting', code, reason)
+
+const IDLE: Readonly<Record<IdleCause, string>> = {
+  offline: 'offline',
+  paused: 'paused',
+  hidden: 'in a hidden or frozen page',
+  stuck: 'busy with handlers that ignore their abort signal',
+  loading: 'loading their Web Workers',
+  closing: 'closing',
+}
+
+/** Explains why none of these workers has a slot. */
+function withoutSlots(workers: readonly KnownWorker[]): StateWithReason {
+  const cause = (['offline', 'paused', 'hidden'] as const).find((one) => workers.some(({ idle }) => idle === one))
+  const words = new Set(workers.map(({ idle }) => (idle ? IDLE[idle] : 'unavailable')))
+  return waiting(
+    `worker-${cause ?? 'unavailable'}`,
+    `no suitable worker takes tasks now: they are ${[...words].sort().join(', or ') || 'unavailable'}`,
+  )
 }
 
 const listOf = (ids: readonly string[]): string =>
@@ -160,48 +203,53 @@ const listOf = (ids: readonly string[]): string =>
 export function stateOf(record: TaskRecord, about: TaskConditions): StateWithReason {
   const { state, failure } = record
   if (state === 'done') {
-    if (!about.unreachable) return { state, reason: 'done' }
+    if (!about.unreachable) return because(state, 'done', 'done')
     const remedy = record.input === undefined ? '' : '; retry() runs the task again'
-    return { state, reason: `done, but ${missingFileMessage(about.unreachable)}${remedy}` }
+    return because(state, 'result-unavailable', `done, but ${missingFileMessage(about.unreachable)}${remedy}`)
   }
-  if (state !== 'wait') return { state, reason: failure === null ? state : `${failure.name}: ${failure.message}` }
+  if (state !== 'wait') return because(state, state, failure === null ? state : `${failure.name}: ${failure.message}`)
   // The id of a newer task with the same deduplication key that has replaced this one.
   const newer = replacedBy(record)
   if (about.lease !== null) {
     const last = newer === null ? '' : `; it is the last one, because ${newer} has replaced the task`
-    return { state: 'running', reason: `attempt ${attemptOf(record)} runs at ${about.lease.wid}${last}` }
+    return because('running', 'running', `attempt ${attemptOf(record)} runs at ${about.lease.wid}${last}`)
   }
-  if (newer !== null) return { state: 'blocked', reason: `will be cancelled, because ${newer} has replaced it` }
-  if (about.pending.length > 0) return { state: 'blocked', reason: `waits for ${listOf(about.pending)} to end` }
+  if (newer !== null) return because('blocked', 'replaced', `will be cancelled, because ${newer} has replaced it`)
+  if (about.pending.length > 0) return because('blocked', 'dependency', `waits for ${listOf(about.pending)} to end`)
   if (about.failed.length > 0 && record.onDepFail === 'fail') {
-    return { state: 'blocked', reason: `will fail, since ${listOf(about.failed)} did not succeed` }
+    return because('blocked', 'dependency-failed', `will fail, since ${listOf(about.failed)} did not succeed`)
   }
   // Waiting for an unfinished job (JOB_OPEN) or for unreachable files is stored as a delay, with
   // the explanation in `failure`.
-  if (failure?.name === JOB_OPEN && record.delay > 0) return { state: 'blocked', reason: failure.message }
+  if (failure?.name === JOB_OPEN && record.delay > 0) return because('blocked', 'dependency', failure.message)
   if (lacksFiles(record))
-    return { state: about.due > about.now ? 'delayed' : 'waiting', reason: failure?.message ?? '' }
+    return because(about.due > about.now ? 'delayed' : 'waiting', 'input-unavailable', failure?.message ?? '')
   if (about.due > about.now) {
-    const why =
-      (record.fails > 0 || failure?.name === 'RetryAfter') && failure !== null
-        ? `, after ${failure.name}: ${failure.message}`
-        : ''
-    return { state: 'delayed', reason: `due at ${new Date(about.due).toISOString()}${why}` }
+    const isAsked = failure?.name === 'RetryAfter'
+    const why = (record.fails > 0 || isAsked) && failure !== null ? `, after ${failure.name}: ${failure.message}` : ''
+    const code = record.attempt === 0 ? 'start-time' : isAsked ? 'retry-after' : 'backoff'
+    return because('delayed', code, `due at ${new Date(about.due).toISOString()}${why}`)
   }
-  if (about.unreachable) return { state: 'waiting', reason: missingFileMessage(about.unreachable) }
-  return { state: 'waiting', reason: waitingFor(record, about) }
+  if (about.unreachable) return because('waiting', 'input-unavailable', missingFileMessage(about.unreachable))
+  return waitingFor(record, about)
 }
 
 /** Explains why a task that is due has not started. The first obstacle that applies is reported. */
-function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaitedBy, blocker }: TaskConditions): string {
-  if (!isDispatched) return 'no dispatcher is in charge of this queue now'
-  if (config.paused === true) return 'the queue is paused'
+function waitingFor(record: TaskRecord, about: TaskConditions): StateWithReason {
+  const { config, isDispatched, pausedUntil, workers, awaitedBy, blocker } = about
+  if (!isDispatched) return waiting('no-dispatcher', 'no dispatcher is in charge of this queue now')
+  if (config.paused === true) return waiting('queue-paused', 'the queue is paused')
+  if (pausedUntil !== null)
+    return waiting('timed-pause', `the queue is paused until ${new Date(pausedUntil).toISOString()}`)
   if (blocker?.state === 'failed')
-    return `its group has stopped at ${blocker.id}, which has failed: retry or delete that task`
-  if (blocker) return `waits for its turn behind ${blocker.id} in its ordered group`
+    return waiting(
+      'group-stopped',
+      `its group has stopped at ${blocker.id}, which has failed: retry or delete that task`,
+    )
+  if (blocker) return waiting('group-order', `waits for its turn behind ${blocker.id} in its ordered group`)
   const named = workers.filter(({ names }) => names.includes(record.name))
-  if (isKeptFromGuests(record.unfit) && named.every(isGuest)) return KEPT_FROM_GUESTS
-  if (named.length === 0) return `no worker has a handler for ${record.name}`
+  if (isKeptFromGuests(record.unfit) && named.every(isGuest)) return waiting('worker-unfit', KEPT_FROM_GUESTS)
+  if (named.length === 0) return waiting('no-worker', `no worker has a handler for ${record.name}`)
   // Narrow the workers down: `named` have the handler, `fitting` also have the application's
   // labels, and `suitable` also have the library's internal labels. The internal labels mark the
   // ability to decode non-JSON values, to fetch files, and to use the features of this release.
@@ -209,39 +257,52 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   const fitting = named.filter(({ names, labels }) =>
     isSuitable({ names: new Set(names), labels }, { name: record.name, requires }),
   )
-  if (fitting.length === 0) return `no worker has the labels ${JSON.stringify(requires)}`
+  if (fitting.length === 0) return waiting('no-worker', `no worker has the labels ${JSON.stringify(requires)}`)
   const noWorker = `no worker for ${record.name}${fitting.length < named.length ? ' with its labels' : ''}`
   if (hasValuesLabel(record.requires) && !fitting.some(({ labels }) => hasValuesLabel(labels))) {
-    return `${noWorker} can read its input or checkpoint: they have too many labels of their own`
+    return waiting('no-worker', `${noWorker} can read its input or checkpoint: they have too many labels of their own`)
   }
   if (hasFilesLabel(record.requires) && !fitting.some(({ labels }) => hasFilesLabel(labels))) {
-    return `${noWorker} can fetch its files: they are clients of ZooKeeper servers`
+    return waiting('no-worker', `${noWorker} can fetch its files: they are clients of ZooKeeper servers`)
   }
   if (hasRevisionLabel(record.requires) && !fitting.some(({ labels }) => hasRevisionLabel(labels))) {
-    return `${noWorker} can run it: they run Tabkeeper 0.3, so reload their pages`
+    return waiting('worker-outdated', `${noWorker} can run it: they run Tabkeeper 0.3, so reload their pages`)
   }
   if (hasPacksLabel(record.requires) && !fitting.some(({ labels }) => hasPacksLabel(labels))) {
-    return `${noWorker} can read its packed input: they run Tabkeeper 0.4, so reload their pages`
+    return waiting(
+      'worker-outdated',
+      `${noWorker} can read its packed input: they run Tabkeeper 0.4, so reload their pages`,
+    )
   }
   if (RERUN_LABEL in record.requires && !fitting.some(({ labels }) => RERUN_LABEL in labels)) {
-    return `${noWorker} can run a part of a batch again: they run Tabkeeper 0.5 or older, so reload their pages`
+    return waiting(
+      'worker-outdated',
+      `${noWorker} can run a part of a batch again: they run Tabkeeper 0.5 or older, so reload their pages`,
+    )
   }
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
-  if (suitable.every(({ slots }) => slots === 0))
-    return 'no suitable worker takes tasks now: they are paused, hidden, closing, loading their Web Workers, or busy with handlers that ignore their abort signal'
+  if (suitable.every(({ slots }) => slots === 0)) return withoutSlots(suitable)
   // The workers that have returned the task because they cannot run it.
   const { unfit = [] } = record
   if (suitable.every((worker) => isUnfit(unfit, worker.wid, worker))) {
-    return `no worker that is open can do it: ${unfit.at(-1)?.why}`
+    return waiting('worker-unfit', `no worker that is open can do it: ${unfit.at(-1)?.why}`)
   }
   const { concurrency, rate } = limitsOf(config, record.group)
   if (concurrency === 0)
-    return record.group === '' ? 'tasks without a group are held' : `the group ${record.group} is held`
+    return waiting(
+      'group-held',
+      record.group === '' ? 'tasks without a group are held' : `the group ${record.group} is held`,
+    )
   if (awaitedBy.length > 0) {
-    return `waits for a free slot, while ${listOf(awaitedBy)} may wait in a handler for this task: give the worker more slots, or use after`
+    return waiting(
+      'no-slot',
+      `waits for a free slot, while ${listOf(awaitedBy)} may wait in a handler for this task: give the worker more slots, or use after`,
+    )
   }
   const limits = [config.concurrency, config.rate, concurrency, rate].some((limit) => limit !== undefined)
-  return limits ? 'waits for its turn: for a free slot, or a limit of the queue or its group' : 'waits for a free slot'
+  return limits
+    ? waiting('slot-or-limit', 'waits for its turn: for a free slot, or a limit of the queue or its group')
+    : waiting('no-slot', 'waits for a free slot')
 }
 
 /**
@@ -255,21 +316,28 @@ export class QueueFacts {
   readonly config: () => Promise<QueueConfig>
   readonly isDispatched: () => Promise<boolean>
   /** Finds the task behind which another waits in its ordered group. This reads all tasks. */
-  readonly blockers: () => Promise<(id: string) => TaskFacts | null>
-  /** The time by the dispatcher's clock. */
+  readonly blockers: () => Promise<Blockers>
+  /** The end of a timed pause that the dispatcher enforces, or null. */
+  readonly pausedUntil: () => Promise<number | null>
+  /** The time by the dispatcher's clock, or by the page's while it has no connection. */
   readonly time: () => ReturnType<typeof dispatcherTime>
 
-  constructor(context: QueueContext, paths: QueuePaths) {
+  /** `blockers` replaces the read of all tasks. */
+  constructor(context: QueueContext, paths: QueuePaths, blockers?: () => Promise<Blockers>) {
     const { client } = context
     const read = (path: string) => readNode(client, path)
+    const root = once(() => read(paths.root))
+    const lead = once(() => read(paths.lead))
     this.leases = once(() => leasesOf(client, paths))
     this.workers = once(() => workersOf(client, paths))
-    this.config = once(async () =>
-      withStops(readConfig((await read(paths.root))?.data ?? null), () => read(paths.stops)),
-    )
-    this.blockers = once(() => blockersIn(client, paths, this))
-    this.isDispatched = once(async () => (await read(paths.lead)) !== null)
-    this.time = once(() => dispatcherTime(context, paths))
+    this.config = once(async () => withStops(readConfig((await root())?.data ?? null), () => read(paths.stops)))
+    this.blockers = once(blockers ?? (() => blockersIn(client, paths, this)))
+    this.pausedUntil = once(async () => {
+      const left = await pauseLeft(await root(), this.time)
+      return left === 0 || isOldDispatcher(await lead()) ? null : (await this.time()).now + left
+    })
+    this.isDispatched = once(async () => (await lead()) !== null)
+    this.time = once(() => dispatcherTime(context, paths, true))
   }
 }
 
@@ -281,21 +349,11 @@ function once<T>(read: () => Promise<T>): () => Promise<T> {
   }
 }
 
-async function blockersIn(
-  client: ZnodeClient,
-  paths: QueuePaths,
-  facts: QueueFacts,
-): ReturnType<QueueFacts['blockers']> {
+async function blockersIn(client: ZnodeClient, paths: QueuePaths, facts: QueueFacts): Promise<Blockers> {
   const tasks = await allFacts(client, paths)
-  const groups = new OrderedGroups(await facts.config(), (id) => tasks.get(id) ?? null)
-  const open = [...tasks.values()].filter(({ state }) => state === 'wait')
-  const now = open.some(({ joinsWhenDue }) => joinsWhenDue) ? (await facts.time()).now : 0
-  for (const task of tasks.values()) groups.put(task, now)
-  const begun = new Map(open.filter(({ hasBegun }) => hasBegun).map((task) => [task.group, task]))
-  return (id) => {
-    const task = tasks.get(id)
-    return task === undefined || task.hasBegun ? null : (groups.blockerOf(task) ?? begun.get(task.group) ?? null)
-  }
+  const blockers = new Blockers(await facts.config(), tasks)
+  for (const task of tasks.values()) blockers.add(task)
+  return blockers.advance(facts.time)
 }
 
 /** Lists all leases, with one read for each worker. */

@@ -226,7 +226,9 @@ export function checkConfig(config: QueueConfig): QueueConfig {
   }
 }
 
-export const encodeConfig = (config: QueueConfig): Uint8Array<ArrayBuffer> => utf8(JSON.stringify(config))
+/** `pausedFor` is the rest of a timed pause in milliseconds: see timed-pause.ts. */
+export const encodeConfig = (config: QueueConfig, pausedFor = 0): Uint8Array<ArrayBuffer> =>
+  utf8(JSON.stringify({ ...config, pausedFor: pausedFor || undefined }))
 
 /**
  * Parses the stored configuration. Returns an empty configuration, which has no limits, if the data

@@ -5,7 +5,7 @@ import { checkInteger, checkNumber } from '../names.ts'
 /** How a task is retried after a failed attempt. */
 export interface RetryOptions {
   /**
-   * The maximum number of retries after the first attempt: 0 to 1,000,000.
+   * The maximum number of retries after the first attempt: 0 to 1,000,000, or `Infinity`.
    *
    * @defaultValue 0
    */
@@ -68,6 +68,12 @@ export interface RetryPolicy {
   readonly jitter: number
 }
 
+/**
+ * The stored form of `Infinity`, which JSON lacks. Every release reads it as a count that is never
+ * reached, and it remains a safe integer when a batch adds its spare retry.
+ */
+const UNLIMITED = 1e15
+
 const DAYS_24: number = 24 * 24 * 3600 * 1000
 
 /**
@@ -83,7 +89,8 @@ export function checkRetry(given: RetryOptions | number | undefined): RetryPolic
   const type: unknown = backoff.type ?? 'exponential'
   if (type !== 'fixed' && type !== 'exponential') throw refuse('retry.backoff.type', 'must be fixed or exponential')
   const delay = checkNumber('retry.backoff.delay', backoff.delay ?? 1000, 0, DAYS_24)
-  const max = checkInteger('retry.max', options.max ?? 0, 0, 1_000_000)
+  const max =
+    options.max === Number.POSITIVE_INFINITY ? UNLIMITED : checkInteger('retry.max', options.max ?? 0, 0, 1_000_000)
   if (delayOrOptions && max === 0) warnOnce('the option retry.backoff has no effect, because retry.max is 0')
   if (backoff.max !== undefined && (type === 'fixed' || backoff.max < delay)) {
     const why = type === 'fixed' ? 'has no effect, because the type is fixed' : 'is less than delay, and so caps it'

@@ -7,6 +7,11 @@ import type { GroupLimits, QueueConfig } from './queue-config.ts'
 
 /** The data of the node `lead` ends with this if the dispatcher knows the setting. */
 export const KNOWS_STOPS = ' stops'
+
+/** True if the node `lead` belongs to a dispatcher that ignores the setting, and timed pauses. */
+export const isOldDispatcher = (lead: NodeData | null): boolean =>
+  lead !== null && !fromUtf8(lead.data ?? EMPTY).endsWith(KNOWS_STOPS)
+
 const EACH_GROUP = '*'
 
 const namesWith = ({ eachGroup, groups }: QueueConfig, setting: keyof GroupLimits): string[] =>

@@ -3,10 +3,15 @@ import { KeeperError } from '../../base/errors.ts'
 import { isLabels, type Labels } from '../names.ts'
 import { offerValuesLabel } from './capabilities.ts'
 
+const IDLE_CAUSES = ['offline', 'paused', 'hidden', 'stuck', 'loading', 'closing'] as const
+export type IdleCause = (typeof IDLE_CAUSES)[number]
+
 /** What a task worker publishes about itself in its ephemeral znode, for the dispatcher to read. */
 export interface WorkerRecord {
   /** How many tasks it runs concurrently; 0 if it currently takes none. */
   readonly slots: number
+  /** Why it has no slots. Guests, and workers of release 0.5 or older, omit it. */
+  readonly idle?: IdleCause | undefined
   readonly labels: Labels
   /** The task names that it has handlers for. */
   readonly names: readonly string[]
@@ -104,6 +109,7 @@ export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
         slots: slots as number,
         labels,
         names,
+        ...(IDLE_CAUSES.some((cause) => cause === read.idle) ? { idle: read.idle } : {}),
         ...(Number.isSafeInteger(edition) ? { edition } : {}),
         ...(speculative === true ? { speculative } : {}),
         ...(silent === true ? { silent } : {}),

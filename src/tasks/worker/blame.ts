@@ -18,6 +18,8 @@ export interface BlamePlan {
   readonly executor: Executor
   readonly offer: Offer
   readonly storage: StorageLoss
+  /** Returns a counter that grows whenever a worker with `whileOnline` finds itself offline. */
+  readonly outages: () => number
   /**
    * Resolves when the current `offer`, the capacity that the worker advertises, has been written to
    * the worker's znode.
@@ -40,12 +42,14 @@ export class Blame {
   readonly #plan: BlamePlan
   readonly #by: string
   readonly #timer: RunTimer
+  readonly #outagesBefore: number
 
   constructor(context: QueueContext, plan: BlamePlan, by: string, timer: RunTimer) {
     this.#context = context
     this.#plan = plan
     this.#by = by
     this.#timer = timer
+    this.#outagesBefore = plan.outages()
   }
 
   /** Gives the task back if the worker is at fault, and fails the attempt otherwise. */
@@ -89,10 +93,14 @@ export class Blame {
   /** Returns the outcome of a failed attempt: the task waits for a retry or fails permanently. */
   failure(error: unknown, isBatch = false): Outcome {
     const failure = failureOf(error)
-    const { executor, wid } = this.#plan
+    const { executor, wid, offer, outages } = this.#plan
     // A task's timeout may expire before the connection of its crashed guest breaks.
     const worker = isInstance(error, GuestLostError) || executor.isSilent ? lostGuest(wid) : wid
     const final = isFinal(error)
+    // A request may fail only after the network is back, so any outage during the attempt counts.
+    // The handler's own decision to fail permanently, or to wait, is respected.
+    const wasOffline = offer.isOffline || outages() > this.#outagesBefore
+    if (wasOffline && !final && failure.name !== 'RetryAfter') return GIVEN_BACK
     const random = randomFraction(this.#context.random)
     const record: Outcome['record'] = (before) => {
       if (isBatch && before.fails === 0) return failedBatchRecord(before, failure)

@@ -2,6 +2,8 @@ import { backoff } from '../../base/backoff.ts'
 import type { Clock } from '../../client/clock.ts'
 import { warn } from '../../client/known-options.ts'
 import { after } from '../../recipes/deadline.ts'
+import type { PageLifecycle } from '../queue-context.ts'
+import type { IdleCause } from '../records/worker-record.ts'
 import type { Executor } from './executor.ts'
 
 /**
@@ -24,7 +26,8 @@ const TRY_AGAIN_AFTER_MAX = 300_000
 export class Offer {
   readonly #clock: Clock
   #slots: number
-  #isPaused = false
+  #isPausedManually = false
+  readonly #network: PageLifecycle | undefined
   readonly #executor: Executor
   readonly #changes = new EventTarget()
   /**
@@ -45,7 +48,9 @@ export class Offer {
   readonly #timers = new Set<() => void>()
   #isClosed = false
 
-  constructor(clock: Clock, slots: number, executor: Executor) {
+  /** With `network`, the offer is paused while that page is offline. */
+  constructor(clock: Clock, slots: number, executor: Executor, network?: PageLifecycle) {
+    this.#network = network
     this.#clock = clock
     this.#slots = slots
     this.#executor = executor
@@ -71,12 +76,29 @@ export class Offer {
     }
   }
 
-  get isPaused(): boolean {
-    return this.#isPaused
+  /** True while a worker with `whileOnline` has no network. */
+  get isOffline(): boolean {
+    return this.#network?.isOffline === true
   }
 
-  set isPaused(isPaused: boolean) {
-    this.#isPaused = isPaused
+  /** True if no task and no item of a batch may start. */
+  get isPaused(): boolean {
+    return this.#isPausedManually || this.isOffline
+  }
+
+  /** Why the worker takes no tasks, apart from its page's visibility. */
+  get idle(): IdleCause | undefined {
+    if (this.isPaused) return this.#isPausedManually ? 'paused' : 'offline'
+    if (this.slots > 0 || !this.#executor.isTrusted) return undefined
+    return this.#kept > 0 ? 'stuck' : 'loading'
+  }
+
+  get isPausedManually(): boolean {
+    return this.#isPausedManually
+  }
+
+  set isPausedManually(isPaused: boolean) {
+    this.#isPausedManually = isPaused
     this.#changed()
   }
 

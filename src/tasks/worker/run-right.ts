@@ -2,6 +2,7 @@ import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { deleteNode } from '../../recipes/nodes.ts'
+import { dispatcherTime, pauseLeft } from '../queue/dispatcher-time.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { limitsStarts, readConfig } from '../records/queue-config.ts'
@@ -145,6 +146,7 @@ export class RunRight {
   async #acquire(client: ZnodeClient): Promise<void> {
     const losses = this.#losses
     const config = await client.getData(this.#paths.root, { watch: this.#lose })
+    if ((await pauseLeft(config, () => dispatcherTime(this.#context, this.#paths))) > 0) return
     if (this.#losses !== losses || limitsStarts(readConfig(config.data))) return
     const sent = this.#now
     try {

@@ -13,7 +13,7 @@ import { checkNumber } from '../names.ts'
 import { ensureQueue, REPAIRS_MAX } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { encodeWorker, gainsByPrefetch, type WorkerPace, type WorkerRecord } from '../records/worker-record.ts'
+import { encodeWorker, gainsByPrefetch, type IdleCause, type WorkerRecord } from '../records/worker-record.ts'
 import * as transitions from '../transitions.ts'
 import { shareCores } from './core-share.ts'
 import { watchForDeadlock } from './deadlock.ts'
@@ -46,6 +46,7 @@ export interface WorkerPlan
   /** True if the worker's slots are a share of the machine's cores. */
   readonly sharesCores: boolean
   readonly whenHidden: WhenHidden
+  readonly whileOnline: boolean
   readonly keepAwake: boolean
 }
 
@@ -69,6 +70,8 @@ export class SessionWorker implements AsyncDisposable {
   readonly #paths: QueuePaths
   readonly #record: WorkerRecord
   readonly #plan: WorkerPlan
+  /** The most slots that were offered in this session, which may have begun with none. */
+  #slotsMax = 0
   #offeredSlots: number
   /**
    * The *edition* in the published offer. The dispatcher does not reassign a task to a worker that
@@ -77,6 +80,8 @@ export class SessionWorker implements AsyncDisposable {
    */
   #offeredEdition: number
   #offeredSilent: true | undefined
+  #offeredIdle: IdleCause | undefined
+  #outages = 0
   #writingOffer: Promise<void> = Promise.resolve()
   readonly #runPlan: RunPlan
   /**
@@ -113,6 +118,7 @@ export class SessionWorker implements AsyncDisposable {
     this.#record = record
     this.#plan = plan
     this.#offeredSlots = record.slots
+    this.#offeredIdle = record.idle
     this.#offeredEdition = record.edition ?? 0
     const { clock, nextTurn = microtask } = context
     // The *right* is a time-limited permission to start prefetched and speculative runs, which ends
@@ -134,6 +140,7 @@ export class SessionWorker implements AsyncDisposable {
       commits: new GroupCommit({ clock, nextTurn, multi, isUrgent: () => this.#givesBack }),
       onResult: (duration, transfers) => this.#onResult(duration, transfers),
       isClosing: () => this.#closing !== null,
+      outages: () => this.#outages,
       isOffered: () => this.#writingOffer,
       leaving: () => this.#leaving?.() ?? null,
     }
@@ -152,8 +159,8 @@ export class SessionWorker implements AsyncDisposable {
     record: WorkerRecord,
     plan: WorkerPlan,
   ): Promise<SessionWorker> {
-    const { slots, edition, isPaused } = plan.offer
-    const offered = { ...record, slots: isPaused ? 0 : slots, edition }
+    const { slots, edition, isPaused, idle } = plan.offer
+    const offered = { ...record, slots: isPaused ? 0 : slots, edition, idle }
     const { wid, notices, stop, lag } = await registerWorker(context, paths, offered)
     const worker = new SessionWorker(context, paths, wid, offered, plan)
     worker.#meter.wrote(lag)
@@ -179,7 +186,7 @@ export class SessionWorker implements AsyncDisposable {
   /** The number of running tasks. */
   get running(): number {
     // Cap the count, because a run that only waits for its commit has already released its slot.
-    return Math.min(this.#runs.size - this.#runPlan.slots.waiting, this.#record.slots)
+    return Math.min(this.#runs.size - this.#runPlan.slots.waiting, this.#slotsMax)
   }
 
   /**
@@ -193,6 +200,7 @@ export class SessionWorker implements AsyncDisposable {
   #update(): void {
     const state = this.#context.page?.state ?? 'visible'
     const { whenHidden } = this.#plan
+    if (this.#plan.offer.isOffline) this.#outages++
     const mustGiveBack = state === 'frozen' || (state === 'hidden' && whenHidden === 'return')
     if (mustGiveBack) this.#giveBackAll()
     // A closing worker offers no slots, but may still receive a lease that was assigned earlier.
@@ -203,10 +211,16 @@ export class SessionWorker implements AsyncDisposable {
     const slots = takesTasks ? offer.slots : 0
     this.#givesBack = mustGiveBack
     const silent = this.#plan.executor.isSilent || undefined
+    const idle = offer.idle ?? (takesTasks ? undefined : 'hidden')
     const isSame =
-      this.#offeredSilent === silent && this.#offeredSlots === slots && this.#offeredEdition === offer.edition
+      this.#offeredIdle === idle &&
+      this.#offeredSilent === silent &&
+      this.#offeredSlots === slots &&
+      this.#offeredEdition === offer.edition
     this.#offeredSilent = silent
+    this.#offeredIdle = idle
     this.#offeredSlots = slots
+    this.#slotsMax = Math.max(this.#slotsMax, slots)
     this.#offeredEdition = offer.edition
     this.#runPlan.slots.resize(slots)
     if (!isSame) void this.#writeOffer()
@@ -237,6 +251,7 @@ export class SessionWorker implements AsyncDisposable {
   /** Sets the offered slots to 0, because the worker is closing or has failed. */
   #withdrawOffer(): void {
     this.#offeredSlots = 0
+    this.#offeredIdle = 'closing'
     this.#runPlan.slots.resize(0)
     this.#shareCores(false)
   }
@@ -260,7 +275,7 @@ export class SessionWorker implements AsyncDisposable {
   #writeOffer(): Promise<void> {
     this.#writingOffer = this.#writingOffer.then(async () => {
       const { client } = this.#context
-      const write = (pace?: WorkerPace): Promise<unknown> => {
+      const write = ({ pace, idle }: Pick<WorkerRecord, 'pace' | 'idle'> = {}): Promise<unknown> => {
         const data = encodeWorker({
           ...this.#record,
           slots: this.#offeredSlots,
@@ -268,12 +283,13 @@ export class SessionWorker implements AsyncDisposable {
           silent: this.#offeredSilent,
           crowded: this.#offeredCrowded,
           pace,
+          idle,
         })
         return untilAnswered(client, () => client.setData(this.#paths.worker(this.id), data))
       }
       try {
-        // If a quota is exceeded, write without the pace, which is only an optimization.
-        await write(this.#meter.pace).catch((error) =>
+        // If a quota is exceeded, write without the fields that the dispatcher can do without.
+        await write({ pace: this.#meter.pace, idle: this.#offeredIdle }).catch((error) =>
           hasCode(error, 'QuotaExceeded') ? write() : Promise.reject(error),
         )
       } catch (error) {

@@ -95,7 +95,12 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
   ): Promise<TaskWorker> {
     // A worker with `slots: 'cores'` shares the machine's cores with other workers. It starts with
     // one slot, until it learns its share.
-    const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.executor)
+    const offer = new Offer(
+      context.clock,
+      plan.sharesCores ? 1 : record.slots,
+      plan.executor,
+      plan.whileOnline ? context.page : undefined,
+    )
     const jobs = new JobCache(context, paths, plan.executor)
     const storage = new StorageLoss(context.files, () => jobs.clear())
     const open = (session: QueueContext): Promise<SessionWorker> =>
@@ -124,8 +129,8 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
   /**
    * How many tasks the worker can run concurrently at the moment. This is 0 after `close`, while
    * the worker is paused, and while the page is frozen. It is also 0 while the page is hidden,
-   * unless `whenHidden` is `keep`. It is reduced while a handler ignores its abort signal, or a Web
-   * Worker cannot be loaded.
+   * unless `whenHidden` is `keep`, and while it is offline with `whileOnline`. It is reduced while a
+   * handler ignores its abort signal, or a Web Worker cannot be loaded.
    */
   get slots(): number {
     return this.#worker.slots
@@ -133,7 +138,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
 
   /** True from `pause` until `resume`. */
   get paused(): boolean {
-    return this.#offer.isPaused
+    return this.#offer.isPausedManually
   }
 
   /**
@@ -142,12 +147,12 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
    * Idempotent.
    */
   pause(): void {
-    this.#offer.isPaused = true
+    this.#offer.isPausedManually = true
   }
 
   /** Takes tasks again after `pause`. Idempotent. */
   resume(): void {
-    this.#offer.isPaused = false
+    this.#offer.isPausedManually = false
   }
 
   /**

@@ -21,7 +21,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
   pool(
     'pause-without-waiting',
     'a pause does not wait until the workers have lost their rights',
-    edit('queue/queue-admin', 'hasLimits(next) &&', 'false &&'),
+    edit('queue/queue-admin', '(hasLimits(next) || pausedFor > 0) &&', 'false &&'),
   ),
   prefetch(
     'right-without-watch',

@@ -2,6 +2,7 @@ import type { CallOptions } from '../../../src/client/api.ts'
 import type { WaitOptions } from '../../../src/recipes/deadline.ts'
 import type { ServeGuestsOptions } from '../../../src/tasks/guests/guest-types.ts'
 import type { MapOptions, ResultsOptions } from '../../../src/tasks/job-types.ts'
+import type { PauseOptions } from '../../../src/tasks/queue/queue-admin.ts'
 import type { TaskSchemas } from '../../../src/tasks/queue/schemas.ts'
 import type { TaskQuery } from '../../../src/tasks/queue/task-query.ts'
 import type { GroupLimits, QueueConfig, Rate } from '../../../src/tasks/records/queue-config.ts'
@@ -117,6 +118,7 @@ testOptions<QueueTab>(
         loadTimeout: 'number',
         labels: 'object',
         whenHidden: 'choice',
+        whileOnline: 'flag',
         keepAwake: 'flag',
         signal: 'signal',
       },
@@ -145,7 +147,10 @@ testOptions<QueueTab>(
     ),
     ResultOptions: about<ResultOptions, QueueTab>(
       { timeout: 'number', signal: 'signal', onProgress: 'function' },
-      { 'task.result': (options, { queue }) => queue.handle('double', 'x').result(options) },
+      {
+        'task.result': (options, { queue }) => queue.handle('double', 'x').result(options),
+        'task.input': (options, { queue }) => queue.handle('double', 'x').input(options),
+      },
     ),
     ResultsOptions: about<ResultsOptions, QueueTab>(
       { ordered: 'flag', signal: 'signal' },
@@ -163,8 +168,15 @@ testOptions<QueueTab>(
       },
     ),
     TaskQuery: about<TaskQuery, QueueTab>(
-      { state: 'choice', name: 'text', limit: 'number', signal: 'signal' },
-      { 'queue.tasks': (query, { queue }) => first(queue.tasks(query)) },
+      { state: 'choice', name: 'text', group: 'text', order: 'choice', limit: 'number', signal: 'signal' },
+      {
+        'queue.tasks': (query, { queue }) => first(queue.tasks(query)),
+        'queue.watchTasks': (query, { queue }) => first(queue.watchTasks(query)),
+      },
+    ),
+    PauseOptions: about<PauseOptions, QueueTab>(
+      { for: 'number' },
+      { 'queue.pause': (options, { queue }) => queue.pause(options) },
     ),
     QueueConfig: about<QueueConfig, QueueTab>(
       {

@@ -188,6 +188,17 @@ describe('a prefetched task', () => {
     await tabs.until(next.result())
   })
 
+  test('does not start during a timed pause, after which prefetching resumes', async () => {
+    const { member, next } = await behindLongTask(600)
+    await tabs.until(tabs.queue.pause({ for: 3000 }))
+    await tabs.pass(2500)
+    expect(tabs.startedIds).toEqual(['long'])
+    await tabs.until(next.result())
+    await tabs.addAll(3, 600)
+    await tabs.pass(450)
+    expect(tabs.prefetchedBy(member)).not.toEqual([])
+  })
+
   test('does not start after a pause has resolved that its page has not heard of', async () => {
     const { member } = await behindLongTask(600)
     member.tab.deafen(2000)

@@ -327,7 +327,9 @@ describe('the page of a worker', () => {
     await tabs.pass(300)
     expect(messages).toEqual([expect.stringContaining('hidden or frozen')])
     expect([reasons, worker.slots, await tabs.until(task.state())]).toEqual([['Closing'], 0, 'waiting'])
-    expect((await tabs.until(task.report())).reason).toMatch(/no suitable worker takes tasks now/)
+    expect((await tabs.until(task.report())).reason).toMatch(
+      /no suitable worker takes tasks now: they are in a hidden or frozen page$/,
+    )
     page.become('hidden')
     await tabs.pass(300)
     expect([worker.slots, await tabs.until(task.state())]).toEqual([2, 'running'])
