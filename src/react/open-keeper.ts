@@ -29,6 +29,9 @@ export const OPENING: KeeperStatus = Object.freeze({
   error: null,
 })
 
+/** True once `Keeper.forget` has deleted the keeper's data. No later notice replaces this one. */
+export const isRemoved = ({ notice }: KeeperStatus): boolean => notice?.code === 'Removed'
+
 /**
  * Returns the initial status for a keeper that the application has opened itself. With it, hooks
  * can use that keeper in the first render.
@@ -74,7 +77,7 @@ export class OpenKeeper extends Source<KeeperStatus> {
     const { isGiven } = this.#opener
     let keeper: Keeper
     try {
-      keeper = await this.#opener.open(signal, (notice) => this.show({ notice }))
+      keeper = await this.#opener.open(signal, (notice) => this.#showNotice(notice))
     } catch (error) {
       this.#reject(error)
       throw error
@@ -87,13 +90,17 @@ export class OpenKeeper extends Source<KeeperStatus> {
     signal.addEventListener('abort', close, { once: true })
     const look = (): void => {
       const { state } = keeper
-      this.show(state === 'connected' ? { state, notice: null } : { state })
+      this.show(state === 'connected' && !isRemoved(this.state) ? { state, notice: null } : { state })
     }
     keeper.addEventListener('state', look, { signal })
-    keeper.addEventListener('notice', ({ detail }) => this.show({ notice: detail }), { signal })
+    keeper.addEventListener('notice', ({ detail }) => this.#showNotice(detail), { signal })
     this.show({ keeper, isPending: false })
     look()
     this.#resolve(keeper)
+  }
+
+  #showNotice(notice: Notice): void {
+    if (!isRemoved(this.state)) this.show({ notice })
   }
 }
 
@@ -110,6 +117,8 @@ export interface Scope {
   readonly first: KeeperStatus
   readonly make: () => OpenKeeper
   readonly throwOnError: boolean
+  /** True after `Keeper.forget`. Hooks then stop, and return their initial state. */
+  readonly isSignedOut?: boolean
 }
 
 /**

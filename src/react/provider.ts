@@ -5,7 +5,16 @@
 import { createElement, type ReactElement, type ReactNode, useEffect, useMemo, useRef } from 'react'
 import { type GroupOptions, Keeper, type KeeperOpenOptions } from '../index.ts'
 import { openGroup, useGeneration } from './group.ts'
-import { givenStatus, type KeeperStatus, keepers, OPENING, type Opener, OpenKeeper, type Scope } from './open-keeper.ts'
+import {
+  givenStatus,
+  isRemoved,
+  type KeeperStatus,
+  keepers,
+  OPENING,
+  type Opener,
+  OpenKeeper,
+  type Scope,
+} from './open-keeper.ts'
 import { idOf, optionKey } from './option-key.ts'
 import { ScopeContext, usePart, useScope, useSource } from './use-source.ts'
 
@@ -118,7 +127,7 @@ function openerOf(key: string, { invitation, group, ...options }: Options, lates
  * Opens a keeper for the components below it, and closes the keeper when it unmounts. StrictMode
  * and hot reloads do not open a second keeper, and providers with equal options share one within a
  * page. When the options change, a new keeper is opened. In server-side rendering, it renders its
- * children and opens nothing.
+ * children and opens nothing. After `Keeper.forget` in any tab, its hooks return their initial state.
  */
 export function KeeperProvider(props: KeeperProviderProps): ReactElement {
   const { children, throwOnError = false, keeper, ...options } = props
@@ -148,8 +157,10 @@ export function KeeperProvider(props: KeeperProviderProps): ReactElement {
   // `usePart` keeps the keeper open while the component is mounted, and subscribes to one part of
   // its status, here the error. OPENING is the status in server-side rendering.
   const error = usePart(keepers, scope.key, scope.make, OPENING, errorOf)
+  const isSignedOut = usePart(keepers, scope.key, scope.make, OPENING, isRemoved)
+  const value = useMemo(() => ({ ...scope, isSignedOut }), [scope, isSignedOut])
   if (throwOnError && error !== null) throw error
-  return createElement(ScopeContext.Provider, { value: scope }, children)
+  return createElement(ScopeContext.Provider, { value }, children)
 }
 
 const errorOf = ({ error }: KeeperStatus): Error | null => error
@@ -169,6 +180,6 @@ export function useKeeper(): Keeper | null {
  * it could not be opened.
  */
 export function useKeeperState(): KeeperStatus {
-  const scope = useScope()
-  return useSource(keepers, scope.key, scope.make, OPENING, scope, scope.first)
+  const { key, make, first, throwOnError } = useScope()
+  return useSource(keepers, key, make, OPENING, { throwOnError }, first)
 }

@@ -63,7 +63,8 @@ export class SharedValue extends Source<ValueState> {
     this.#keeper = keeperOf(this.#scope, signal)
     const keeper = await this.#keeper
     const read = async (): Promise<number> => {
-      this.#update(await this.#read(keeper))
+      const before = this.#known
+      this.#update(await this.#read(keeper), before)
       return this.#known?.zxid ?? 0
     }
     // Calls `read` now and after each change that is newer than the zxid that it last returned.
@@ -141,10 +142,11 @@ export class SharedValue extends Source<ValueState> {
 
   /**
    * Shows the result of a read, unless it is older than a write that this page has completed
-   * meanwhile.
+   * meanwhile. `before` is what was known when the read began. A read can be older than that only
+   * if this browser's data was set aside, and then it counts.
    */
-  #update(read: Known | null): void {
-    if (read !== null && read.zxid < (this.#known?.zxid ?? 0)) return
+  #update(read: Known | null, before: Known | null | undefined): void {
+    if (this.#known !== before && read !== null && read.zxid < (this.#known?.zxid ?? 0)) return
     this.#known = read
     this.#render()
   }

@@ -30,9 +30,10 @@ export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
     async (keeper, _, show, signal) => {
       if (batch === null) return
       const ids = new Set(batch.map(({ id }) => id))
-      const changes = new Changes(keeper, [QUEUES], (path) => ids.has(path.slice(path.lastIndexOf('/') + 1)), signal)
+      const succeeded = new AbortController()
+      const concerns = (path: string): boolean => ids.has(path.slice(path.lastIndexOf('/') + 1))
+      const changes = new Changes(keeper, [QUEUES], concerns, AbortSignal.any([signal, succeeded.signal]))
       let shown: BatchProgress | null = null
-      let results: readonly Out[] | undefined
       for (; !signal.aborted; await changes.next()) {
         try {
           for await (const progress of batch.events({ signal })) {
@@ -40,8 +41,9 @@ export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
             show({ progress: shown, isPending: false })
             if (progress.open > 0) show({ error: null })
           }
-          results ??= await batch.result({ signal })
-          show({ results, error: null })
+          show({ results: await batch.result({ signal }), error: null })
+          // The batch has succeeded. It stays complete when retention deletes its tasks.
+          return succeeded.abort()
         } catch (error) {
           show({ isPending: false, error: asError(error) })
         }

@@ -1,6 +1,7 @@
-import type { Job, JobProgress } from '../index.ts'
+import type { AnyTasks, Job, JobProgress, TaskMap, TaskQueue } from '../index.ts'
 import { Changes, QUEUES } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
+import { nameOf } from './queue.ts'
 import { acrossSessions } from './reading.ts'
 import { asError, type Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
@@ -49,8 +50,11 @@ class JobView<Out> {
   #progress: JobProgress | null = null
   #results: Out[] = []
   #hasAll = false
+  /** How many results are on screen. While they are read again, no shorter list replaces them. */
+  shown: number
 
-  constructor(show: (change: Partial<JobStatus<Out>>) => void, signal: AbortSignal) {
+  constructor(show: (change: Partial<JobStatus<Out>>) => void, signal: AbortSignal, shown: number) {
+    this.shown = shown
     this.#show = show
     this.#signal = signal
   }
@@ -103,17 +107,20 @@ class JobView<Out> {
   async followResults(job: Job<Out>): Promise<void> {
     if (this.#hasAll && (await job.progress()).collected === 0) return
     const found: Out[] = []
+    let count = 0
     let timer: ReturnType<typeof setTimeout> | undefined
     const flush = (): void => {
       clearTimeout(timer)
       timer = undefined
+      this.shown = count
       this.#show({ results: [...this.#results] })
     }
     try {
       for await (const { index, value } of job.results({ signal: this.#signal })) {
         this.#results[index] ??= value
         found[index] = this.#results[index]
-        timer ??= setTimeout(flush, SHOW_EVERY)
+        count += 1
+        if (count >= Math.min(this.shown, this.#progress?.done ?? this.shown)) timer ??= setTimeout(flush, SHOW_EVERY)
       }
       this.#hasAll = true
     } finally {
@@ -126,12 +133,30 @@ class JobView<Out> {
 /**
  * Returns the progress and the results of a job, whichever page starts it. The hook follows the id
  * for as long as it is mounted: before the job exists, and when it is retried, resumed or deleted.
- * While `id` is null, it stays pending. Once all items have ended, `error` is the first failure.
+ * While `queue` or `id` is null, it stays pending. Once all items have ended, `error` is the first
+ * failure.
  */
-export function useJob<Out = unknown>(queue: string, id: string | null, options: UseJobOptions = {}): JobStatus<Out> {
+export function useJob<M extends TaskMap<M>>(
+  queue: TaskQueue<M> | null,
+  id: string | null,
+  options?: UseJobOptions,
+): JobStatus<M[keyof M & string]['out']>
+/** The same with a queue's name, or with the type of the result given explicitly. */
+export function useJob<Out = unknown>(
+  queue: string | Pick<TaskQueue<AnyTasks>, 'name' | 'tasks'> | null,
+  id: string | null,
+  options?: UseJobOptions,
+): JobStatus<Out>
+export function useJob<Out>(
+  given: string | { readonly name: string } | null,
+  id: string | null,
+  options: UseJobOptions = {},
+): JobStatus<Out> {
   const { results = true } = options
   const unknown: JobStatus<Out> = UNKNOWN
-  return useFollowed(sharedSources, ['job', queue, results], id, unknown, async (keeper, known, show, signal) => {
+  const queue = nameOf(given) ?? ''
+  const wanted = given === null ? null : id
+  return useFollowed(sharedSources, ['job', queue, results], wanted, unknown, async (keeper, known, show, signal) => {
     const jobs = keeper.queue(queue)
     const find = () => acrossSessions(keeper, signal, () => jobs.job<Out>(known))
     let deletions = 0
@@ -141,8 +166,9 @@ export function useJob<Out = unknown>(queue: string, id: string | null, options:
       return name === known || name.startsWith(`${known}:`) || name === `${queue}~${known}`
     }
     const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)
+    let shown = 0
     while (!signal.aborted) {
-      const view = new JobView(show, signal)
+      const view = new JobView(show, signal, shown)
       // After a deletion or a gap, the id may name another job.
       const generation = deletions + changes.gaps
       const isSameJob = (): boolean => generation === deletions + changes.gaps
@@ -158,6 +184,7 @@ export function useJob<Out = unknown>(queue: string, id: string | null, options:
         await changes.next().finally(() => changed.abort())
       }
       if (deletions > 0) show({ results: unknown.results })
+      shown = deletions > 0 ? 0 : view.shown
       deletions = 0
     }
   })

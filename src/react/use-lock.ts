@@ -84,6 +84,7 @@ export function useLeadership(name: string | null, options: LeadershipOptions = 
       await untilAborted(leadership.signal)
       show({ leadership: null, isPending: true })
     }
-    await keeper.election(election, id === undefined ? {} : { id }).lead(term, { ...others, rejoin: true, signal })
+    const candidate = keeper.election(election, id === undefined ? {} : { id })
+    await acrossSessions(keeper, signal, () => candidate.lead(term, { ...others, rejoin: true, signal }))
   })
 }

@@ -66,10 +66,10 @@ export function useSource<S extends Standing>(
   key: string | null,
   make: () => Source<S>,
   initial: S,
-  { throwOnError }: Pick<Scope, 'throwOnError'>,
+  { throwOnError, isSignedOut }: Pick<Scope, 'throwOnError' | 'isSignedOut'>,
   first: S = initial,
 ): S {
-  const state = usePart(sources, key, make, initial, whole, first)
+  const state = usePart(sources, isSignedOut ? null : key, make, initial, whole, first)
   if (throwOnError && state.error !== null) throw state.error
   return state
 }

@@ -1,6 +1,7 @@
-import type { TaskReport } from '../index.ts'
+import type { AnyTasks, TaskMap, TaskQueue, TaskReport } from '../index.ts'
 import { Changes, hasEnded, QUEUES, READ_EVERY } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
+import { nameOf } from './queue.ts'
 import { acrossSessions, hasCode } from './reading.ts'
 import { asError, type Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
@@ -17,43 +18,59 @@ const UNKNOWN: TaskStatus<never> = Object.freeze({ report: null, result: undefin
 
 /**
  * Returns the state of a task in the queue, whichever page has added it or runs it. `id` comes from
- * the handle that `queue.add` returns; while it is null, the hook stays pending. `error` is a
- * `TaskFailedError` or `TaskCancelledError` if the task has failed or was cancelled, and has the
- * code `NoNode` if the task does not exist. The hook follows the id for as long as it is mounted,
- * also when the task is added later or retried. It keeps a result that retention deletes.
+ * the handle that `queue.add` returns; while it or `queue` is null, the hook stays pending.
+ * `error` is a `TaskFailedError` or `TaskCancelledError` if the task has failed or was cancelled,
+ * and has the code `NoNode` if the task does not exist. The hook follows the id for as long as it is
+ * mounted, also when the task is added later or retried. It keeps a result that retention deletes.
  */
-export function useTask<Out = unknown>(queue: string, id: string | null): TaskStatus<Out> {
+export function useTask<M extends TaskMap<M>>(
+  queue: TaskQueue<M> | null,
+  id: string | null,
+): TaskStatus<M[keyof M & string]['out']>
+/** The same with a queue's name, or with the type of the result given explicitly. */
+export function useTask<Out = unknown>(
+  queue: string | Pick<TaskQueue<AnyTasks>, 'name' | 'tasks'> | null,
+  id: string | null,
+): TaskStatus<Out>
+export function useTask<Out>(given: string | { readonly name: string } | null, id: string | null): TaskStatus<Out> {
   const unknown: TaskStatus<Out> = UNKNOWN
-  return useFollowed(sharedSources, ['task', queue], id, unknown, async (keeper, known, show, signal) => {
-    let deletions = 0
-    const concerns = (path: string, type: string): boolean => {
-      if (type === 'NodeDeleted' && path.endsWith(`/${known}`)) deletions += 1
-      return path.includes(`/${known}`)
-    }
-    const changes = new Changes(keeper, [`${QUEUES}/${queue}`], concerns, signal)
-    let shown: TaskReport | null = null
-    /** A result is downloaded only once, unless the id may name another task by now. */
-    let downloadedAt = -1
-    while (!signal.aborted) {
-      const generation = deletions + changes.gaps
-      // The id alone identifies the task, so the name can be empty.
-      const task = keeper.queue(queue).handle('', known)
-      let report: TaskReport | null = null
-      try {
-        report = keepEqual<TaskReport>(shown, await acrossSessions(keeper, signal, () => task.report()))
-        show({ report, isPending: false })
-        if (!hasEnded(report)) show({ result: undefined, error: null })
-        else if (downloadedAt !== generation) {
-          show({ result: await task.result({ signal }), error: null })
-          downloadedAt = generation
-        }
-      } catch (error) {
-        // A result stays when the queue's retention deletes its task.
-        if (report === null && shown?.state === 'done' && hasCode(error, 'NoNode')) report = shown
-        else show({ report, result: undefined, isPending: false, error: asError(error) })
+  const queue = nameOf(given) ?? ''
+  return useFollowed(
+    sharedSources,
+    ['task', queue],
+    given === null ? null : id,
+    unknown,
+    async (keeper, known, show, signal) => {
+      let deletions = 0
+      const concerns = (path: string, type: string): boolean => {
+        if (type === 'NodeDeleted' && path.endsWith(`/${known}`)) deletions += 1
+        return path.includes(`/${known}`)
       }
-      shown = report
-      await changes.next(report === null || hasEnded(report) ? null : READ_EVERY)
-    }
-  })
+      const changes = new Changes(keeper, [`${QUEUES}/${queue}`], concerns, signal)
+      let shown: TaskReport | null = null
+      /** A result is downloaded only once, unless the id may name another task by now. */
+      let downloadedAt = -1
+      while (!signal.aborted) {
+        const generation = deletions + changes.gaps
+        // The id alone identifies the task, so the name can be empty.
+        const task = keeper.queue(queue).handle('', known)
+        let report: TaskReport | null = null
+        try {
+          report = keepEqual<TaskReport>(shown, await acrossSessions(keeper, signal, () => task.report()))
+          show({ report, isPending: false })
+          if (!hasEnded(report)) show({ result: undefined, error: null })
+          else if (downloadedAt !== generation) {
+            show({ result: await task.result({ signal }), error: null })
+            downloadedAt = generation
+          }
+        } catch (error) {
+          // A result stays when the queue's retention deletes its task.
+          if (report === null && shown?.state === 'done' && hasCode(error, 'NoNode')) report = shown
+          else show({ report, result: undefined, isPending: false, error: asError(error) })
+        }
+        shown = report
+        await changes.next(report === null || hasEnded(report) ? null : READ_EVERY)
+      }
+    },
+  )
 }

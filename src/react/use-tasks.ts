@@ -1,6 +1,7 @@
-import type { TaskQuery, TaskReport } from '../index.ts'
+import type { AnyTasks, TaskMap, TaskQuery, TaskQueue, TaskReport } from '../index.ts'
 import { Changes, hasEnded, QUEUES, READ_EVERY } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
+import { nameOf } from './queue.ts'
 import { acrossSessions } from './reading.ts'
 import type { Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
@@ -25,13 +26,16 @@ const READ_PAUSE = 100
  * with the reason, its progress and its log. `query` filters by state and name, as in
  * `queue.tasks`; its `limit` is 100 by default. While `queue` is null, the hook stays pending.
  */
-export function useTasks(queue: string | null, query: Omit<TaskQuery, 'signal'> = {}): Tasks {
+export function useTasks<M extends TaskMap<M> = AnyTasks>(
+  queue: string | TaskQueue<M> | null,
+  query: Omit<TaskQuery, 'signal'> = {},
+): Tasks {
   const { state, name, limit = LIMIT } = query
   const kind = ['tasks', state, name, String(limit)]
   // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
   // open, and aborts it when no component needs it. The callback publishes new state with `show`.
   // Components with the same `kind` and queue share that state.
-  return useFollowed(sharedSources, kind, queue, NONE, async (keeper, queueName, show, signal) => {
+  return useFollowed(sharedSources, kind, nameOf(queue), NONE, async (keeper, queueName, show, signal) => {
     const changes = new Changes(keeper, [`${QUEUES}/${queueName}`], () => true, signal)
     const read = async (): Promise<readonly TaskReport[]> => {
       const found: TaskReport[] = []

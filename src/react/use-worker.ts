@@ -4,10 +4,12 @@ import {
   type AnyTasks,
   type GuestInfo,
   type GuestLinkInfo,
+  type GuestResultOf,
   type HandlerModule,
   type Handlers,
   type ServeGuestsOptions,
   type TaskMap,
+  type TaskQueue,
   type TaskWorker,
   type WorkerOptions,
   type WorkForOptions,
@@ -16,6 +18,7 @@ import {
 import { READ_EVERY } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
 import { optionKey } from './option-key.ts'
+import { nameOf, queueOf } from './queue.ts'
 import { acrossSessions } from './reading.ts'
 import { type Standing, sourceOf } from './source.ts'
 import { useFollowed, useOwnSources, useSource } from './use-source.ts'
@@ -29,20 +32,42 @@ function useLatest<T>(value: T): { readonly current: T } {
   return latest
 }
 
+/** Returns the names of an instance's methods, without those that it inherits from the platform. */
+function methodsOf(of: object | null): string[] {
+  if (of === null || (Object.hasOwn(of, 'constructor') && /\[native code\]\s*\}\s*$/.test(String(of.constructor))))
+    return []
+  const own = Object.entries(Object.getOwnPropertyDescriptors(of)).filter(
+    ([name, { value }]) => name !== 'constructor' && typeof value === 'function',
+  )
+  return [...own.map(([name]) => name), ...methodsOf(Object.getPrototypeOf(of))]
+}
+
+/** Returns the names of the handlers. A module for Web Workers, or an invalid value, has none. */
+function namesOf(handlers: unknown): string[] {
+  if (handlers instanceof Map) return [...handlers.keys()]
+  if (typeof handlers !== 'object' || handlers === null || handlers instanceof URL || Array.isArray(handlers)) return []
+  const isPlain = [null, Object.prototype].includes(Object.getPrototypeOf(handlers))
+  return isPlain ? Object.keys(handlers) : methodsOf(handlers)
+}
+
+const handlerIn = (handlers: object, name: string) =>
+  handlers instanceof Map ? handlers.get(name) : Reflect.get(handlers, name)
+
 /**
- * Returns handlers that call the latest ones, because components create new functions in every
- * render. `key` changes only with the names of the handlers, or with the module's URL.
+ * Returns handlers that call the latest ones, because components create new functions and instances
+ * as they render. `key` changes only with the names of the handlers, or with the module's URL.
  */
 function useHandlers<H extends object>(given: H): { readonly key: string; readonly handlers: H } {
   const latest = useLatest(given)
-  if (Object.getPrototypeOf(given ?? 0) !== Object.prototype)
-    return { key: given instanceof URL ? given.href : '', handlers: given }
-  const entries = Object.entries(given).map(([name, first]) => {
+  const names = namesOf(given).sort()
+  if (names.length === 0) return { key: given instanceof URL ? given.href : '', handlers: given }
+  const entries = names.map((name) => {
+    const first = handlerIn(given, name)
     const call = (...args: unknown[]): unknown =>
-      Reflect.apply(Reflect.get(latest.current, name) ?? first, latest.current, args)
+      Reflect.apply(handlerIn(latest.current, name) ?? first, latest.current, args)
     return [name, typeof first === 'function' ? call : first]
   })
-  return { key: JSON.stringify(Object.keys(given).sort()), handlers: Object.fromEntries(entries) }
+  return { key: JSON.stringify(names), handlers: Object.fromEntries(entries) }
 }
 
 /** The result of {@link useWorker}. */
@@ -55,23 +80,24 @@ const NO_WORKER: WorkerStatus = Object.freeze({ worker: null, isPending: true, e
 
 /**
  * Runs tasks of the queue while the component is mounted, as `queue.worker` does. On unmount,
- * running tasks return to the queue. New handler functions take effect without a restart; other
- * names or options restart the worker. While `queue` is null, the hook runs nothing.
+ * running tasks return to the queue. New handler functions, or a new instance of a class, take
+ * effect without a restart; other names or options restart the worker. Pass a queue instead of its
+ * name to apply its types and schemas. While `queue` is null, the hook runs nothing.
  */
 export function useWorker<M extends TaskMap<M> = AnyTasks>(
-  queue: string | null,
+  queue: string | TaskQueue<M> | null,
   handlers: Handlers<NoInfer<M>> | HandlerModule,
   options: Omit<WorkerOptions, 'signal'> = {},
 ): WorkerStatus {
   const stable = useHandlers(handlers)
   return useFollowed(
     useOwnSources(),
-    [stable.key, optionKey(options)],
-    queue,
+    [stable.key, optionKey(options), typeof queue],
+    nameOf(queue),
     NO_WORKER,
-    async (keeper, name, show, signal) => {
+    async (keeper, _, show, signal) => {
       const worker = await acrossSessions(keeper, signal, () =>
-        keeper.queue<M>(name).worker(stable.handlers, { ...options, signal }),
+        queueOf(keeper, queue).worker(stable.handlers, { ...options, signal }),
       )
       show({ worker, isPending: false })
       await worker.ended.finally(() => show({ worker: null }))
@@ -91,14 +117,18 @@ const NO_GUESTS: ServedGuests = Object.freeze({ guests: [], links: [], isPending
 
 /**
  * Serves the guests of the queue while the component is mounted, as `queue.serveGuests` does, and
- * lists them. It calls the latest `check`. While `queue` is null, the hook serves no guest.
+ * lists them. It calls the latest `check`. Pass a queue instead of its name to validate the guests'
+ * results with its schemas. While `queue` is null, the hook serves no guest.
  */
-export function useServeGuests(queue: string | null, options: Omit<ServeGuestsOptions, 'signal'> = {}): ServedGuests {
+export function useServeGuests<M extends TaskMap<M> = AnyTasks>(
+  queue: string | TaskQueue<M> | null,
+  options: Omit<ServeGuestsOptions<GuestResultOf<NoInfer<M>>>, 'signal'> = {},
+): ServedGuests {
   const latest = useLatest(options)
-  return useFollowed(useOwnSources(), [optionKey(options)], queue, NO_GUESTS, async (keeper, name, show, signal) => {
-    const tasks = keeper.queue(name)
-    const check: ServeGuestsOptions['check'] = (result) =>
-      latest.current.check === undefined || latest.current.check(result)
+  const kind = [optionKey(options), typeof queue]
+  return useFollowed(useOwnSources(), kind, nameOf(queue), NO_GUESTS, async (keeper, name, show, signal) => {
+    const tasks = queueOf(keeper, queue)
+    const check: typeof options.check = (result) => latest.current.check === undefined || latest.current.check(result)
     const { ended } = await acrossSessions(keeper, signal, () => tasks.serveGuests({ ...options, check, signal }))
     const list = async (): Promise<void> => {
       for (let shown = {}; !signal.aborted; ) {

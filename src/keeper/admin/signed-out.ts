@@ -1,3 +1,5 @@
+import { swallow } from '../../base/debug.ts'
+import { ensemblesHere } from '../../member/local-data.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import type { CheckedOptions } from '../options.ts'
@@ -42,12 +44,22 @@ export function endWhenForgotten(
   opened.set(keeper.ensemble, options)
   const over = new AbortController()
   const { signal } = over
-  const asked = ({ key, newValue }: StorageEvent): void => {
-    if (key !== keyOf(keeper.ensemble) || newValue === null || newValue === String(keeper.sessionId)) return
-    const message = `This browser has forgotten "${keeper.ensemble}": its user has signed out, and the data here are deleted.`
+  const message = `This browser has forgotten "${keeper.ensemble}": its user has signed out, and the data here are deleted.`
+  const removed = (): void => {
+    if (signal.aborted) return
+    over.abort()
     end({ code: 'Removed', message })
   }
+  const asked = ({ key, newValue }: StorageEvent): void => {
+    if (key === keyOf(keeper.ensemble) && newValue !== null && newValue !== String(keeper.sessionId)) removed()
+  }
+  // A page in the back/forward cache may have missed the event.
+  const shown = ({ persisted }: PageTransitionEvent): void => {
+    if (!persisted || options.role === 'client') return
+    ensemblesHere(keeper.ensemble).then(({ size }) => size === 0 && removed(), swallow())
+  }
   addEventListener('storage', asked, { signal })
+  addEventListener('pageshow', shown, { signal })
   keeper.onState(({ state }) => {
     if (state === 'closed') over.abort()
   })

@@ -1,0 +1,93 @@
+import { act } from 'react'
+import { afterEach, beforeEach, expect, expectTypeOf, test } from 'vitest'
+import type { TaskType } from '../../../src/index.ts'
+import { keeperEvent } from '../../../src/keeper/events.ts'
+import { useBatch, useJob, useKeeperState, useTask, useTasks, useValue, useWorker } from '../../../src/react/index.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
+import { Stage } from './stage.ts'
+
+let stage: Stage
+let keeper: Awaited<ReturnType<Stage['keeper']>>
+
+beforeEach(async () => {
+  stage = new Stage()
+  await stage.tabs.dispatch()
+  keeper = await stage.keeper()
+})
+afterEach(() => stage.close())
+
+test('hooks take a queue with its types and schemas, also a new object in each render', async () => {
+  const validate = (value: unknown) =>
+    Number.isInteger(value) ? { value: value as number } : { issues: [{ message: 'odd' }] }
+  const schemas = { half: { out: { '~standard': { version: 1, vendor: 'test', validate } } } } as const
+  const queue = () => new TaskQueue<{ half: TaskType<number, number> }>(keeper.tab, 'q', { schemas })
+  const page = await stage.show(keeper, () => ({
+    worker: useWorker(queue(), { half: (n) => n / 2 }).worker,
+    even: useTask(queue(), 'even').result,
+    odd: useTask<string>(queue(), 'odd').report?.state,
+    job: useJob(queue(), 'job').results,
+    waits: [useTask(null, 'even'), useJob(null, 'job')].every(({ isPending }) => isPending),
+  }))
+  const { worker } = page.now
+  await stage.until(queue().add('half', 4, { id: 'even' }))
+  await stage.until(queue().add('half', 3, { id: 'odd' }))
+  await stage.until(queue().map('half', [2, 6], { id: 'job' }))
+  await stage.pass(2000)
+  expect(page.now).toMatchObject({ even: 2, odd: 'failed', job: [1, 3], waits: true })
+  expect(page.now.worker).toBe(worker)
+  expectTypeOf(page.now.even).toEqualTypeOf<number | undefined>()
+  expectTypeOf(page.now.job).toEqualTypeOf<readonly (number | undefined)[]>()
+  await page.unmount()
+})
+
+class Api {
+  readonly #token: string
+  constructor(token: string) {
+    this.#token = token
+  }
+  send(): string {
+    return this.#token
+  }
+}
+class Derived extends Api {}
+
+test.each([
+  ['instance', (token: string) => new Derived(token)],
+  ['Map', (token: string) => new Map([['send', () => token]])],
+])('useWorker calls the latest %s without a restart', async (_, make) => {
+  const page = await stage.show(keeper, (token: string) => useWorker('q', make(token) as never).worker, 'old')
+  const worker = page.now
+  await page.rerender('new')
+  const task = await stage.until(keeper.queue('q').add('send', null))
+  expect(await stage.until(task.result())).toBe('new')
+  expect(page.now).toBe(worker)
+  await page.unmount()
+})
+
+test('useBatch stays complete when retention deletes its tasks', async () => {
+  const queue = keeper.queue('q')
+  await stage.until(queue.configure({ keep: 0 }))
+  await stage.until(queue.worker({ echo: (n) => n }))
+  const batch = await stage.until(queue.addAll([1, 2].map((input) => ({ name: 'echo', input }))))
+  const page = await stage.show(keeper, () => useBatch(batch))
+  await stage.pass(20_000)
+  expect((await stage.until(queue.tasks().next())).done).toBe(true)
+  expect(page.now).toMatchObject({ progress: { done: 2, total: 2 }, results: [1, 2], error: null })
+  await page.unmount()
+})
+
+const useAll = () => [useValue('/note', '')[0], useTasks('q').tasks.length, useKeeperState().notice?.code]
+
+test('after sign-out, hooks return their initial state and throw nothing', async () => {
+  await stage.until(keeper.create('/note', '"private"'))
+  await stage.until(keeper.queue('q').add('send', null))
+  const page = await stage.show(keeper, useAll, undefined, true)
+  expect(page.now).toEqual(['private', 1, undefined])
+  await act(async () => {
+    for (const code of ['Removed', 'NoQuorum'] as const)
+      keeper.dispatchEvent(keeperEvent('notice', { code, message: '' }))
+    await stage.tabs.until(keeper.close())
+  })
+  expect([page.now, page.caught]).toEqual([['', 0, 'Removed'], undefined])
+  await page.unmount()
+})
