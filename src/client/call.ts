@@ -33,6 +33,7 @@ export interface AskTerms<K extends ResponseKind, T> {
 
 /** A call as the session and its connection see it. */
 export interface PendingCall {
+  readonly kind: ResponseKind
   /** The encoded request. The connection writes the xid into its first 4 bytes. */
   readonly packet: Uint8Array<ArrayBuffer>
   /** True for a write, whose outcome is unknown if the reply is lost. */
@@ -102,7 +103,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
   readonly write: boolean
   readonly replyBytes: number
   readonly isPlainRead: boolean
-  readonly #kind: K
+  readonly kind: K
   readonly #terms: AskTerms<K, T>
   readonly #abort: (() => void) | null
   #resolve!: (value: T) => void
@@ -119,7 +120,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
     this.write = write
     this.replyBytes = write ? requestWeight(request) : 0
     this.isPlainRead = isPlainRead(request)
-    this.#kind = request.kind
+    this.kind = request.kind
     this.#terms = terms
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve
@@ -169,7 +170,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
 
   #result(err: number, body: Uint8Array): T {
     const { path, read, refused } = this.#terms
-    if (err === 0) return read(decodeResponse(body, this.#kind))
+    if (err === 0) return read(decodeResponse(body, this.kind))
     if (refused !== undefined) return refused(err)
     throw failure(err, path)
   }

@@ -99,6 +99,7 @@ export class Client implements ZnodeClient {
       event: (event, zxid) => this.#watches.onEvent(event, zxid),
       plain: options.plain ?? false,
       askOffline: options.askOffline,
+      watchesOffline: options.watchesOffline ?? false,
       rewatch: (since, resumes) => this.#watches.rewatch(since, resumes),
       resumed: (all) => this.#watches.interrupted(all ? 'resumed' : 'resync', this.lastZxid),
       changed: (change) => this.#changed(change),
@@ -343,7 +344,19 @@ export class Client implements ZnodeClient {
   }
 
   async watch(path: string, options: StreamOptions = {}): Promise<AsyncIterableIterator<WatchNotice>> {
-    return this.#watches.stream(path, options)
+    return this.#watches.stream(path, options, (stream) => {
+      if (this.state !== 'connected') stream.interrupted('lost', this.lastZxid)
+    })
+  }
+
+  /**
+   * Call this when `askOffline` has newer data while there is no connection. Waiting reads are
+   * tried again, and iterators tell their readers to read again.
+   */
+  localDataChanged(): void {
+    this.#session.readOffline()
+    this.#watches.interrupted('resync', this.lastZxid)
+    this.#watches.interrupted('lost', this.lastZxid)
   }
 
   /**

@@ -21,6 +21,9 @@ export class EventCursor {
   readonly #seen = new Map<string, number>()
   /** How many duplicates of each event of `#partial` the new connection will still replay. */
   readonly #repeated = new Map<string, number>()
+  /** The zxid of the first read without a connection, and of the last one since the last reply. */
+  #firstOffline: Zxid = ZXID_NONE
+  #lastOffline: Zxid = ZXID_NONE
 
   get lastZxid(): Zxid {
     return this.#complete
@@ -28,16 +31,23 @@ export class EventCursor {
 
   /** The newest change that the client has seen in an event or a reply. */
   get newest(): Zxid {
-    return Math.max(this.#partial, this.#complete) as Zxid
+    return Math.max(this.#partial, this.#complete, this.#lastOffline) as Zxid
   }
 
   /** The zxid after which the next connection must replay the events. */
   get resumeFrom(): Zxid {
-    return this.#partial > this.#complete ? ((this.#partial - 1) as Zxid) : this.#complete
+    return this.#partial > this.#complete ? ((this.#partial - 1) as Zxid) : this.#complete || this.#firstOffline
+  }
+
+  /** Records a read without a connection. It does not prove that any events have arrived. */
+  readOffline(zxid: Zxid): void {
+    this.#firstOffline ||= zxid
+    this.#lastOffline = zxid
   }
 
   replied(zxid: Zxid): void {
     this.#complete = zxid
+    this.#lastOffline = ZXID_NONE
     // Reset only if there was an event: clearing a map costs more than the rest of handling a
     // reply.
     if (this.#partial !== ZXID_NONE && this.#partial <= zxid) this.#begin(ZXID_NONE)

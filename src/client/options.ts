@@ -45,6 +45,11 @@ export interface ClientOptions {
    */
   readonly askOffline?: AskOffline
   /**
+   * With `askOffline`, watches can be set without a connection too. An iterator then begins with
+   * `lost`, and yields `resync` in each new session.
+   */
+  readonly watchesOffline?: boolean
+  /**
    * The implementation of authentication by key pair. Without it, `addKey` rejects. It is injected
    * because Web Workers use no key pairs, and should not load that code.
    */

@@ -42,6 +42,8 @@ export interface SessionTerms {
   readonly plain: boolean
   /** Answers reads that need no session and set no watch, while there is no connection. */
   readonly askOffline: AskOffline | undefined
+  /** See `ClientOptions.watchesOffline`. */
+  readonly watchesOffline: boolean
   /**
    * Returns the packets that restore all watches on a new connection. If `resumes` is true, they
    * also ask the server to replay the changes after `since`.
@@ -56,6 +58,8 @@ export interface SessionTerms {
 }
 
 const OLDER_SERVER = 'the page or gateway that serves this client runs an older release: reload or update it'
+/** How long a read of an expired session waits for the page's replica, in milliseconds. */
+const LAST_READ_MS = 1000
 const NO_PASSWORD = new Uint8Array(16)
 /**
  * The number of microtasks between a call and the sending of its frame. When several replies arrive
@@ -92,6 +96,11 @@ export class Session {
    */
   #hasProvenKeys: boolean
   #resumes = false
+  /**
+   * True while watches may rest on reads from before this session. The ensemble may have continued
+   * without that data, as after a restore, so replaying its changes is not enough.
+   */
+  #mustResync: boolean
   #connection: Connection | null = null
   /** The calls that wait to be sent or resent, in order. */
   #waiting: PendingCall[] = []
@@ -119,18 +128,20 @@ export class Session {
     this.#cursor = previous === undefined ? new EventCursor() : previous.#cursor
     this.#startedAt = terms.clock.now()
     this.#hasProvenKeys = previous === undefined
+    this.#mustResync = terms.watchesOffline
     const dropDone = (): void => {
       this.#waiting = this.#waiting.filter((call) => !call.done)
     }
     this.#offline =
       terms.askOffline === undefined
         ? null
-        : new OfflineReads(
-            terms.askOffline,
-            () => this.#isAway,
-            () => this.#cursor.newest,
-            dropDone,
-          )
+        : new OfflineReads({
+            ask: terms.askOffline,
+            withWatches: terms.watchesOffline,
+            cursor: this.#cursor,
+            isAway: () => this.#isAway || this.#end !== null,
+            answered: dropDone,
+          })
   }
 
   get state(): ClientState {
@@ -159,7 +170,7 @@ export class Session {
    * Before ZooKeeper 3.9, a new watch replaces the old one.
    */
   get watchesCoexist(): boolean {
-    return this.#resumes
+    return this.#resumes || this.#terms.watchesOffline
   }
 
   /** The error code that ended the session. Only meaningful once it has ended. */
@@ -194,7 +205,7 @@ export class Session {
    * Sends the call as soon as there is a connection. Concurrent calls are batched into one frame.
    */
   submit(call: PendingCall): void {
-    if (this.#end !== null) call.fail(this.#end.code, this.#end.reason)
+    if (this.#end !== null) this.#endCall(call, this.#end.code, this.#end.reason)
     else if (this.#closing) call.fail('Closed', 'the client is closing')
     else {
       this.#waiting.push(call)
@@ -202,6 +213,23 @@ export class Session {
       this.#offline?.add(call)
       if (this.#state === 'connecting') this.#terms.clock.after(this.#timeout, () => this.#giveUp(call))
     }
+  }
+
+  /**
+   * Rejects a call of an ended session. With `watchesOffline`, plain reads are still answered for
+   * one timeout after the session has expired offline, so that a listing in progress can finish.
+   */
+  #endCall(call: PendingCall, code: FailureCode, reason: string): void {
+    const { clock, watchesOffline } = this.#terms
+    const left = watchesOffline && call.isPlainRead ? this.#overSince + this.#timeout - clock.now() : 0
+    if (left <= 0) return call.fail(code, reason)
+    this.#offline?.add(call)
+    clock.after(Math.min(left, LAST_READ_MS), () => call.fail(code, reason))
+  }
+
+  /** Passes the waiting reads to this page's own replica. */
+  readOffline(): void {
+    if (this.#offline !== null) for (const call of this.#waiting) this.#offline.add(call)
   }
 
   /**
@@ -261,7 +289,7 @@ export class Session {
     this.#connection = null
     const waiting = this.#waiting
     this.#waiting = []
-    for (const call of waiting) call.fail(code, reason)
+    for (const call of waiting) this.#endCall(call, code, reason)
     this.#credentials.end(new KeeperError(code, reason))
     this.#report(reason)
   }
@@ -289,6 +317,7 @@ export class Session {
         established: (response) => this.#established(connection, response),
         replied: (zxid) => {
           this.#cursor.replied(zxid as Zxid)
+          this.#mustResync = false
           // The reply may have made space for calls that backpressure has held back.
           if (this.#waiting.length > 0) this.#flushSoon()
         },
@@ -297,7 +326,7 @@ export class Session {
           // to the session's own watches it would look as if another client had deleted the nodes.
           if (!this.#closing && this.#cursor.isNew(event, zxid)) this.#terms.event(event, zxid)
         },
-        resumed: (all) => this.#terms.resumed(all),
+        resumed: (all) => this.#terms.resumed(all && !this.#mustResync),
         authenticated: (err) => {
           if (err === 0) this.#credentials.accepted()
           else this.finish('AuthFailed', 'the server refused the credentials')
@@ -432,7 +461,7 @@ export class Session {
         this.finish('SessionExpired', 'no connection for a whole session timeout')
       })
       this.#report(reason)
-      if (this.#offline !== null) for (const call of this.#waiting) this.#offline.add(call)
+      this.readOffline()
     }
     this.#retry()
   }

@@ -121,7 +121,7 @@ export class Sessions {
    * other follows, or with Aborted.
    */
   connected(options: CallOptions = {}): Promise<void> {
-    return this.#listeners.connected(this.#state, options.signal)
+    return this.#listeners.connected(this.#state, signalOf(options))
   }
 
   /** Sets a persistent watch that carries over into later sessions. See `ZnodeClient.watch`. */

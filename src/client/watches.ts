@@ -106,11 +106,14 @@ export class Watches {
     checkPath(path)
     if (typeof listener !== 'function') throw refuse('watch', 'must be a function')
     if (!Object.hasOwn(ADD_WATCH_MODES, mode)) throw refuse('mode', 'must be persistent or persistentRecursive')
-    await this.#addPersistent(path, listener, mode, signal)
+    await this.#addPersistent(path, listener, mode, { signal })
   }
 
-  /** Sets a persistent watch, and resolves with a stream of its events. */
-  async stream(path: string, options: StreamOptions): Promise<WatchStream> {
+  /**
+   * Sets a persistent watch, and resolves with a stream of its events. `onSet` is called
+   * synchronously when the watch is set.
+   */
+  async stream(path: string, options: StreamOptions, onSet: (stream: WatchStream) => void): Promise<WatchStream> {
     const { recursive = false, signal, lasting = false } = checkOptions(options, STREAM_OPTIONS)
     if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
     if (signal?.aborted) throw abortedBySignal(signal, path)
@@ -123,7 +126,7 @@ export class Watches {
     // The signal ends the caller's wait, but does not abort the request, because other watches of
     // this path may already rely on the server's watch. If the signal aborts before the reply, the
     // stream ends as soon as it is open.
-    const opened = this.#addPersistent(path, stream, stream.mode).then(() => {
+    const opened = this.#addPersistent(path, stream, stream.mode, { onSet: () => onSet(stream) }).then(() => {
       if (signal?.aborted) stop()
       else signal?.addEventListener('abort', stop)
     })
@@ -136,7 +139,7 @@ export class Watches {
     path: string,
     listener: WatchListener | WatchStream,
     mode: WatchMode,
-    signal?: AbortSignal,
+    { signal, onSet }: { readonly signal?: AbortSignal | undefined; readonly onSet?: () => void },
   ): Promise<void> {
     const at = this.#chroot.absolute(path)
     // A server before ZooKeeper 3.9 keeps one mode per path, so a recursive watch must stay
@@ -157,6 +160,7 @@ export class Watches {
           this.#registry.addPersistent(mode, at, listener)
           if (isForStreams) this.#onServer.set(at, modeOnServer)
           if (listener instanceof WatchStream) this.#streams.add(listener)
+          onSet?.()
         },
         settled: () => {
           ended()

@@ -36,6 +36,8 @@ export interface Backend {
    * as after a restore from a backup. Absent if this page has no replica.
    */
   readonly copies?: SetAsideCopies
+  /** The id of the ensemble. Absent unless the replica runs in a browser. */
+  readonly ensembleId?: EnsembleId
   /** True if this browser held data of the ensemble when the page opened it. */
   readonly holdsData?: boolean
   /**

@@ -3,7 +3,7 @@
 // reporting slow connections, and closing keepers that the application has replaced.
 import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
-import { sessionToHex } from '../base/ids.ts'
+import { NO_SESSION, sessionToHex } from '../base/ids.ts'
 import { type Connector, SessionEndedError } from '../client/frame-pipe.ts'
 import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
@@ -32,7 +32,7 @@ export async function endRenewed(options: CheckedOptions): Promise<void> {
 }
 
 /**
- * Tracks the sessions that a keeper gets after its first one. It acquires each session's Web Lock,
+ * Tracks the sessions that a keeper gets after it has opened. It acquires each session's Web Lock,
  * by which other tabs detect a crash of this page, emits a notice if connecting takes long, and
  * records lost sessions for `endRenewed`.
  */
@@ -45,7 +45,7 @@ export function attendSessions(
   const key = keyOf(options)
   let { sessionId } = sessions.client
   let cancelNotice = (): void => undefined
-  sessions.onState(({ state }) => {
+  const attend = ({ state }: Pick<Sessions, 'state'>): void => {
     cancelNotice()
     if (state === 'lost') renewed.set(key, (renewed.get(key) ?? new Set()).add(sessions))
     else if (state === 'closed') renewed.get(key)?.delete(sessions)
@@ -56,7 +56,9 @@ export function attendSessions(
       // session ends promptly if this page closes normally, because the page announces that.
       backend.holdSession(sessionToHex(sessionId), sessions.client.sessionTimeout).catch(swallow())
     }
-  })
+  }
+  sessions.onState(attend)
+  if (sessionId === NO_SESSION) attend(sessions)
 }
 
 /**

@@ -15,6 +15,13 @@ import { sessionEnd, sessionIsOver } from './retry.ts'
 export const pinSession = <C extends RecipeContext>(context: C): C => ({ ...context, renewed: undefined })
 
 /**
+ * Returns the context for a write that the application awaits. With the option `offline`, such a
+ * write rejects with its session, because the next one may be days away.
+ */
+export const forWrite = <C extends RecipeContext>(context: C): C =>
+  context.readsOffline ? pinSession(context) : context
+
+/**
  * Runs `work` with a context that is pinned to the current session, and runs it again in the next
  * session whenever it fails because its session has ended. Otherwise this settles like `work`. If
  * no session follows, it rejects with the reason. `signal` aborts only the wait for the next

@@ -297,7 +297,7 @@ export class Cache extends Opaque implements AsyncDisposable {
         paths
           .filter((path) => (this.#nodes.get(path)?.stat.numChildren ?? 0) > 0)
           .map(async (path) =>
-            (await unlessForbidden(childrenOf(this.#client, path, this.#stop.signal), [])).map((name) =>
+            (await this.#unlessForbidden(childrenOf(this.#client, path, this.#stop.signal), [])).map((name) =>
               join(path, name),
             ),
           ),
@@ -316,7 +316,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     // `readNodes` reads each path with the function in its last argument, and passes the result to
     // `take`. A node that is missing or unreadable becomes null.
     await readNodes(this.#client, paths, take, this.#stop.signal, (...read) =>
-      unlessForbidden(dataOrNull(...read), null),
+      this.#unlessForbidden(dataOrNull(...read), null),
     )
     const changed: CachedNode[] = []
     for (const [path, node] of nodes) {
@@ -324,6 +324,17 @@ export class Cache extends Opaque implements AsyncDisposable {
       else changed.push({ path, ...node })
     }
     for (const node of changed.sort((a, b) => a.stat.mzxid - b.stat.mzxid)) this.#put(node)
+  }
+
+  /**
+   * Resolves like `reading`, or with `none` if the node is protected. Without a session, such a read
+   * times out. The cache reads all nodes again when the session has come.
+   */
+  #unlessForbidden<T>(reading: Promise<T>, none: T): Promise<T> {
+    return reading.catch((error: unknown) => {
+      if (hasCode(error, this.#client.state === 'connecting' ? 'SessionExpired' : 'NoAuth')) return none
+      throw error
+    })
   }
 
   #put(node: CachedNode): void {
@@ -344,12 +355,5 @@ export class Cache extends Opaque implements AsyncDisposable {
     for (const reader of this.#readers) reader.push(event)
   }
 }
-
-/** Resolves like `reading`, or with `none` if the session may not read the node. */
-const unlessForbidden = <T>(reading: Promise<T>, none: T): Promise<T> =>
-  reading.catch((error: unknown) => {
-    if (hasCode(error, 'NoAuth')) return none
-    throw error
-  })
 
 const join = (path: string, name: string): string => (path === '/' ? `/${name}` : `${path}/${name}`)

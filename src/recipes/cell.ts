@@ -63,10 +63,15 @@ const changing = new WeakMap<ZnodeClient, Map<string, { readonly mutex: AsyncMut
  * Serializes one session's updates of one cell. If they ran concurrently, all but one would fail
  * with BadVersion and have to retry.
  */
-async function inTurn<T>(client: ZnodeClient, path: string, step: () => Promise<T>, signal: AbortSignal): Promise<T> {
+async function inTurn<T>(
+  { client, readsOffline }: RecipeContext,
+  path: string,
+  step: () => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
   const paths = changing.get(client) ?? new Map()
   changing.set(client, paths)
-  const turns = paths.get(path) ?? { mutex: new AsyncMutex(), calls: 0 }
+  const turns = paths.get(path) ?? { mutex: new AsyncMutex(readsOffline), calls: 0 }
   paths.set(path, turns)
   turns.calls++
   try {
@@ -146,9 +151,8 @@ export class Cell<T> extends Opaque {
    */
   async update(change: (current: T | undefined) => T, options: WaitOptions = {}): Promise<Versioned<T>> {
     checkCallback(change, 'change')
-    const { client, clock } = this.#context
-    using wait = waitSignal(clock, options)
-    return await inTurn(client, this.path, () => this.#change(change, wait.signal), wait.signal)
+    using wait = waitSignal(this.#context.clock, options)
+    return await inTurn(this.#context, this.path, () => this.#change(change, wait.signal), wait.signal)
   }
 
   /**

@@ -18,6 +18,8 @@ export interface RecipeContext {
    * pinned to one session (see `pinSession`).
    */
   readonly renewed?: ((signal?: AbortSignal) => Promise<void>) | undefined
+  /** True if the keeper has the option `offline`, so that reads need no session. */
+  readonly readsOffline?: boolean
   readonly clock: Clock
   readonly random: Random
 }

@@ -26,10 +26,11 @@ const idle = new WeakMap<ZnodeClient, Mark[]>()
  */
 export class ExactlyOnceWriter {
   readonly #context: RecipeContext
-  readonly #mutex = new AsyncMutex()
+  readonly #mutex: AsyncMutex
 
   constructor(context: RecipeContext) {
     this.#context = context
+    this.#mutex = new AsyncMutex(context.readsOffline)
   }
 
   /**

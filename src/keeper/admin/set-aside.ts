@@ -2,9 +2,9 @@
 // the replica *sets aside* a copy of its old tree. This file presents those copies to the
 // application's `onCopy` callback.
 import { ERROR_CODES, KeeperError } from '../../base/errors.ts'
-import { ZXID_NONE } from '../../base/zxid.ts'
 import { checkPath } from '../../client/arguments.ts'
 import type { PendingCall } from '../../client/call.ts'
+import { EventCursor } from '../../client/event-cursor.ts'
 import { OfflineReads } from '../../client/offline-reads.ts'
 import { failure, Requests } from '../../client/requests.ts'
 import type { ReplicaService } from '../../replica/service/service-api.ts'
@@ -54,16 +54,10 @@ function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
         const answered = (): void => {
           if (!call.done) reject(why)
         }
-        // `OfflineReads` sends the call to `answer` instead of a server. The next two arguments say
-        // that there is never a connection, and that no reply is too old. It calls `answered` when
-        // it is done. If the call is still unsettled then, `answer` has failed with the error
-        // `why`.
-        new OfflineReads(
-          answer,
-          () => true,
-          () => ZXID_NONE,
-          answered,
-        ).add(call)
+        // `OfflineReads` sends the call to `answer` instead of a server, and then calls `answered`.
+        // If the call is still unsettled then, `answer` has failed with the error `why`.
+        const cursor = new EventCursor()
+        new OfflineReads({ ask: answer, withWatches: false, cursor, isAway: () => true, answered }).add(call)
       }
       send(new Requests(submit)).then(resolve, reject)
     })

@@ -86,6 +86,9 @@ export class ReopeningTab implements Backend {
   get id(): string {
     return this.#tab.id
   }
+  get ensembleId(): EnsembleId {
+    return this.#tab.started.ensemble
+  }
   get holdsData(): boolean {
     return !this.#tab.started.empty
   }

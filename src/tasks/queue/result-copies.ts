@@ -20,6 +20,8 @@ export async function copyResult(
   { id, record }: { readonly id: string; readonly record: TaskRecord },
   signal?: AbortSignal,
 ): Promise<void> {
+  // Without a session no copy can be made, and the result is readable here. Maintenance copies it.
+  if (context.readsOffline && context.client.state !== 'connected') return
   const origin = originOf(record)
   const terms = { purpose: 'spare result', prefer: origin === undefined ? [] : [origin] } as const
   try {
