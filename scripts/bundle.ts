@@ -167,6 +167,7 @@ const errorsOfPage: Plugin = {
 /** What the page's modules have, and the entry points of BESIDE import from there. */
 const SHARED_WITH_PAGE: Readonly<Record<string, string>> = {
   '../index.ts': './index.js',
+  '../../index.ts': './index.js',
   '../tasks/queue-chunk.ts': './queue-chunk.js',
   '../keeper/channels/channels-chunk.ts': './channels-chunk.js',
   '../tasks/jobs/add-job.ts': './add-job.js',
@@ -198,7 +199,16 @@ const levelDb: Plugin = {
   name: 'tabkeeper:brought-leveldb',
   resolveId: (id) => (id === 'classic-level' ? { id: LEVELDB, external: true } : null),
 }
-await bundle(sourcesOf(NODE), [errorsOfPage, levelDb])
+const childFile: Plugin = {
+  name: 'tabkeeper:child-file',
+  transform: {
+    filter: { id: /processes\.ts$/ },
+    handler: (code) => ({ code: code.replace('./child.ts', './child.js'), map: null }),
+  },
+}
+await bundle(sourcesOf(NODE), [errorsOfPage, modulesOfPage, levelDb, childFile])
+// A child process starts faster without the rest of Node's code.
+await bundle({ child: 'src/node/processes/child.ts' }, [errorsOfPage])
 await bundle(sourcesOf(CLOUDFLARE), [errorsOfPage])
 dropSmallSourceMaps()
 const levelDbParts = await bundleLevelDb(lib)

@@ -10,15 +10,27 @@ const HEAD = '/// <reference lib="esnext.disposable" />\n'
 /** API Extractor leaves a comment that begins so in place of an internal member. */
 const EXCLUDED = '/* Excluded from this release type'
 
-/** Programs for Node lack the DOM, whose type the gateway's options use. */
-const ICE_SERVER = `
-/** As the DOM declares it. */
-interface RTCIceServer {
-    urls: string | string[];
-    username?: string;
-    credential?: string;
+/** The type of a global class's instances, or `otherwise` if the program does not have that class. */
+const instanceOf = (name: string, otherwise: string): string =>
+  `typeof globalThis extends { ${name}: { prototype: infer T } } ? T : ${otherwise}`
+
+/** Programs for Node lack the DOM library, so the entry points that they import declare these. */
+const DOM_TYPES: Readonly<Record<string, string>> = {
+  RTCIceServer: '{ urls: string | string[]; username?: string; credential?: string }',
+  Worker: instanceOf('Worker', 'never'),
+  CryptoKey: 'Parameters<typeof crypto.subtle.sign>[1]',
+  CryptoKeyPair: '{ privateKey: CryptoKey; publicKey: CryptoKey }',
+  AddEventListenerOptions: '{ capture?: boolean; once?: boolean; passive?: boolean; signal?: AbortSignal }',
+  EventListenerOrEventListenerObject: "NonNullable<Parameters<EventTarget['addEventListener']>[1]>",
 }
-`
+
+function domTypesOf(text: string): string {
+  const code = text.replace(/\/\*.*?\*\//gs, '')
+  return Object.entries(DOM_TYPES)
+    .filter(([name]) => new RegExp(`\\b${name}\\b`).test(code))
+    .map(([name, type]) => `\n/** As the DOM declares it. */\ntype ${name} = ${type};\n`)
+    .join('')
+}
 
 /**
  * Bundles `entry`, a .d.ts file that tsc has written, and all that it imports into the file `into`.
@@ -42,7 +54,10 @@ export function bundleDeclarations(
     .replace(/^ *\/\* Excluded from this release type.*\n/gm, '')
     // Before TypeScript 5.7 this type takes no argument.
     .replaceAll('Uint8Array<ArrayBuffer>', 'Uint8Array')
-  writeFileSync(into, HEAD + restoreTypeExports(text, values) + (types.includes('node') ? ICE_SERVER : ''))
+  writeFileSync(
+    into,
+    HEAD + restoreTypeExports(text, values) + (/\b(index|node)\.d\.ts$/.test(into) ? domTypesOf(text) : ''),
+  )
 }
 
 /**

@@ -52,7 +52,8 @@ async function buildModule(
     cwd: source,
     input: entry,
     platform,
-    external: ['ws', 'classic-level', 'node-datachannel', 'pg'],
+    // Only `tabkeeper work` imports the page's entry point, and the fixtures serve as servers.
+    external: ['ws', 'classic-level', 'node-datachannel', 'pg', '../../index.ts'],
     transform: { target: 'node20' },
   })
   await bundle.write({ file, format: 'es', minify: true, codeSplitting: false })

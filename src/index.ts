@@ -36,6 +36,7 @@ export type {
 } from './keeper/channels/channel.ts'
 export type { KeeperEvent } from './keeper/events.ts'
 export { type Guest, type WorkForOptions, workFor } from './keeper/guests/guest-api.ts'
+export type { KeeperHost } from './keeper/host.ts'
 export type { GroupOptions } from './keeper/joining/groups.ts'
 export type { InvitationOptions } from './keeper/joining/invitation.ts'
 export { Keeper, type KeeperBase } from './keeper/keeper.ts'
@@ -139,6 +140,6 @@ export type {
   TaskType,
   WorkerOptions,
 } from './tasks/task-types.ts'
-export type { HandlerModule } from './tasks/worker/pool-worker.ts'
+export type { HandlerModule, HandlerWorker } from './tasks/worker/pool-worker.ts'
 export { serveTasks } from './tasks/worker/serve-tasks.ts'
 export type { CloseOptions, TaskWorker } from './tasks/worker/task-worker.ts'

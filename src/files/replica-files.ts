@@ -70,7 +70,7 @@ const LOOK_EVERY = 1000
  * worker's page, and to the members that are linked to the replica.
  */
 export class ReplicaFiles {
-  readonly #host: FileHost
+  readonly host: FileHost
   readonly #over = new AbortController()
   /** True until the first link to another member has opened. */
   #isAlone = true
@@ -80,7 +80,7 @@ export class ReplicaFiles {
   constructor(place: FilesPlace, { clock, random, ...platform }: FilesPlatform) {
     const { self, browser, replica, post } = place
     let applied = 0
-    this.#host = new FileHost({
+    this.host = new FileHost({
       ...platform,
       browser,
       replica: self,
@@ -114,22 +114,22 @@ export class ReplicaFiles {
   }
 
   serve(port: MessagePort): void {
-    serveFiles(port, this.#host)
+    serveFiles(port, this.host)
   }
 
   linkOpened({ further: { files }, peer, about, build }: FilesLink): void {
-    if (about.browser === this.#host.browser) this.#siblingBuilds.add(build)
+    if (about.browser === this.host.browser) this.#siblingBuilds.add(build)
     this.#isAlone = false
-    if (files !== undefined) this.#host.linkOpened(files, { replica: peer, browser: about.browser })
+    if (files !== undefined) this.host.linkOpened(files, { replica: peer, browser: about.browser })
   }
 
   held(): Promise<{ readonly files: number; readonly bytes: number }> {
-    return this.#host.held()
+    return this.host.held()
   }
 
   close(): void {
     this.#over.abort()
-    this.#host.close()
+    this.host.close()
   }
 
   /**
@@ -140,7 +140,7 @@ export class ReplicaFiles {
   async #await(clock: Clock, replica: Replica): Promise<void> {
     const { signal } = this.#over
     while (!signal.aborted) {
-      if (answerTo(replica)?.err === 0) return this.#host.startMaintenance()
+      if (answerTo(replica)?.err === 0) return this.host.startMaintenance()
       await sleep(clock, LOOK_EVERY, signal).catch(swallow())
     }
   }

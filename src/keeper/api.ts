@@ -2,6 +2,7 @@ import type { ReplicaId } from '../base/ids.ts'
 import type { ClientState, Stat } from '../client/api.ts'
 import type { IceServers } from '../mesh/ice-source.ts'
 import type { Signaling } from '../signaling/signaling.ts'
+import type { KeeperHost } from './host.ts'
 
 export type { IceServers } from '../mesh/ice-source.ts'
 
@@ -289,8 +290,13 @@ export interface KeeperOpenOptions {
    * The `ws:` or `wss:` address of a `tabkeeper proxy`. The page then becomes a client of the
    * ZooKeeper servers behind the proxy. It starts no replica, ignores the options for replicas and
    * their links, and uses `ensemble` only as a label.
+   *
+   * With `host`, it can also list ZooKeeper servers or gateways, such as `zk1:2181,zk2:2181`. The
+   * keeper connects to one of them over TCP, and fails over to the next.
    */
   readonly server?: string
+  /** Runs the keeper in Node: pass the result of `nodeHost` from `tabkeeper/node`. Pages omit it. */
+  readonly host?: KeeperHost
   /**
    * Whether this page runs a replica (`member`) or not (`client`). A client is served by a member
    * over WebRTC or a relay, and fails over to another member when that one is gone. A client

@@ -19,9 +19,10 @@ const IDLE_MAX = 1000
  */
 export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: string) => void): void {
   const { device, onNotice, persist, role, server } = options
+  if (device !== undefined) backgroundChunk().then(({ keepName }) => keepName(device, keeper), swallow())
+  if (options.host !== undefined) return
   if (options.preload === undefined) loadAllAhead(options)
   if (persist !== false && role !== 'client' && server === undefined) void keepStorage(persist === true)
-  if (device !== undefined) backgroundChunk().then(({ keepName }) => keepName(device, keeper), swallow())
   endWhenForgotten(keeper, options, (why) => {
     keeper.dispatchEvent(keeperEvent('notice', why))
     attempt(() => onNotice?.(why))

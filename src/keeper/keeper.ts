@@ -44,6 +44,7 @@ import type { Inspection, KeeperOpenOptions } from './api.ts'
 import type { Channel } from './channels/channel.ts'
 import { LazyChannels } from './channels/lazy-channels.ts'
 import { KeeperEventSource, keeperEvent } from './events.ts'
+import { hostOf } from './host.ts'
 import type { GroupOptions } from './joining/groups.ts'
 import type { InvitationOptions } from './joining/invitation.ts'
 import { backgroundChunk, leasesChunk, networkChunk, queueChunks } from './lazy.ts'
@@ -73,6 +74,9 @@ export interface KeeperBase
  *
  * The page is a client of a replica in its own Web Worker, of another page's replica, or of
  * ZooKeeper servers. When its session expires, the keeper opens a new one by itself.
+ *
+ * With the option `host`, a Node process takes the place of the page. There, `openGroup`, `forget`,
+ * `recover` and `changeSecret` reject with `Unsupported`.
  *
  * Writes are linearizable. Reads may be slightly stale, but never go back in time; see
  * {@link Keeper.sync}. {@link ZnodeClient} describes what happens to calls while there is no
@@ -197,6 +201,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * new link, or can leave with `Keeper.forget({ ensemble: error.ensemble, force: true })`.
    */
   static async openGroup(options: GroupOptions): Promise<Keeper> {
+    hostOf(options)?.refuse('openGroup')
     return (await backgroundChunk()).openGroup(options, { open: Keeper.#open, join: Keeper.join })
   }
 
@@ -210,6 +215,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    */
   static async recover(options: KeeperOpenOptions & { readonly force: true }): Promise<Keeper> {
     const checked = checkOpenOptions(options)
+    hostOf(checked)?.refuse('recover')
     const { demandForce, heldEnsembleToFork } = await backgroundChunk()
     demandForce(options)
     return Keeper.#open({ ...checked, fork: await heldEnsembleToFork(checked, startMember) })
@@ -233,7 +239,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * page without a replica.
    */
   static async forget(options: KeeperOpenOptions & { readonly force?: boolean }): Promise<void> {
-    checkOpenOptions(options)
+    hostOf(checkOpenOptions(options))?.refuse('forget')
     await Keeper.#attended
     return (await backgroundChunk()).forget(options, (terms) => Keeper.#open(terms))
   }
@@ -915,6 +921,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * has closed, as after a late `Aborted`, open with the new secret.
    */
   async changeSecret(options: ChangeSecretOptions): Promise<Keeper> {
+    hostOf(this.#parts.options)?.refuse('changeSecret')
     const close = (): Promise<void> => {
       this.#parts.retired.abort(new KeeperError('WrongSecret', 'This page has changed the secret.'))
       return this.close()

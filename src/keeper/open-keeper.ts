@@ -11,6 +11,7 @@ import type { QueueContext } from '../tasks/queue-context.ts'
 import type { KeeperEvents, OwnCopy } from './api.ts'
 import type { Backend } from './backend.ts'
 import { keeperEvent } from './events.ts'
+import { hostOf } from './host.ts'
 import type { Start } from './joining/ensemble-finder.ts'
 import { joinEnsemble } from './joining/join-ensemble.ts'
 import { setUpSignaling } from './joining/page-signaling.ts'
@@ -65,8 +66,9 @@ export async function openKeeper<K extends OpenedKeeper>(
   make: (parts: KeeperParts) => K,
 ): Promise<K> {
   readDebugSwitch()
-  if (options.server !== undefined) checkWebSocket()
-  else checkPlatform(options.role ?? 'member', options)
+  const isInBrowser = options.host === undefined
+  if (isInBrowser && options.server !== undefined) checkWebSocket()
+  else if (isInBrowser) checkPlatform(options.role ?? 'member', options)
   const { onNotice, onProgress, onCopy } = options
   /** Aborts when a signaling server reports that the secret was changed. */
   const retired = new AbortController()
@@ -92,8 +94,8 @@ export async function openKeeper<K extends OpenedKeeper>(
   }
   // Close the earlier keepers of this ensemble in this page that have lost a session. Applications
   // often abandon such a keeper, but it renews its session and would stay active beside the new
-  // one.
-  const othersEnded = endRenewed(options)
+  // one. A Node process may well have several keepers of one name.
+  const othersEnded = isInBrowser && endRenewed(options)
   const listener: TabListener = { ensemble: (detail) => dispatch('ensemble', detail), notice, progress }
   const backend = await startBackend({ ...options, signal }, listener).catch((error: unknown) => {
     throw retired.signal.reason ?? error
@@ -206,6 +208,8 @@ function partsOf(
 }
 
 async function startBackend(options: CheckedOptions, listener: TabListener): Promise<Backend> {
+  const host = hostOf(options)
+  if (host !== undefined) return host.start(options, listener)
   if (options.server !== undefined || options.role === 'client') {
     const { startClient } = await loadChunk('clients', import('./clients/clients-chunk.ts'))
     return startClient(options, listener.notice)

@@ -8,6 +8,7 @@ import { checkOptions, type WrongNames, warn, warnOfLookalike } from '../client/
 import { BroadcastChannelSignaling } from '../signaling/broadcast-channel.ts'
 import type { Signaling } from '../signaling/signaling.ts'
 import type { KeeperOpenOptions } from './api.ts'
+import { hostOf } from './host.ts'
 import { urlOf } from './page/url.ts'
 
 const NAME_LENGTH_MAX = 128
@@ -37,6 +38,7 @@ export type CheckedOptions = KeeperOpenOptions &
 export const OPEN: WrongNames<KeeperOpenOptions & { readonly force?: true }> = {
   ensemble: 'name id',
   server: 'url proxy zookeeper',
+  host: 'runtime',
   role: 'kind',
   device: 'deviceName label',
   sessionTimeout: 'timeout',
@@ -107,11 +109,13 @@ export function checkOpenOptions(options: KeeperOpenOptions): CheckedOptions {
   if (role !== undefined && role !== 'member' && role !== 'client') throw refuse('role', "must be 'member' or 'client'")
   if (role === 'client' && options.server === undefined && isOwnSignaling(options.signaling))
     throw refuse('signaling', 'of a client must be addresses of servers: a custom Signaling connects only members')
-  if (options.server !== undefined) checkServer(options.server)
+  const host = hostOf(options)
+  if (options.server !== undefined && host === undefined) checkServer(options.server)
   checkConnecting(options)
   // Copy the secret. A page that returns from the back/forward cache needs it again, and by then
   // the caller may have overwritten its array.
   const secret = options.secret instanceof Uint8Array ? { secret: new Uint8Array(options.secret) } : {}
+  host?.check(options)
   return { ...options, ...secret, sessionTimeout, voters, create, handoverAfterHidden }
 }
 

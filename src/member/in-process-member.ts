@@ -1,4 +1,4 @@
-import { type SessionId, sessionFromHex } from '../base/ids.ts'
+import { type ReplicaId, type SessionId, sessionFromHex } from '../base/ids.ts'
 import type { OpenConnection } from '../mesh/connection.ts'
 import { chooseIceServers, type IceServers } from '../mesh/ice-source.ts'
 import type { ReplicaListener, RunningReplica } from '../replica/api.ts'
@@ -7,14 +7,26 @@ import { Introducer } from '../replica/links/introducer.ts'
 import { LinkAcceptor } from '../replica/links/link-acceptor.ts'
 import { ownHello } from '../replica/links/own-hello.ts'
 import type { ServerLogSync } from '../replica/server-log/server-log-sync.ts'
+import type { Witness } from '../replica/server-log/witness.ts'
 import { DeadSessionCloser } from '../replica/service/dead-session-closer.ts'
 import type { WorkerEvent } from '../replica/service/service-api.ts'
 import type { TaskFiles } from '../replica/service/service-parts.ts'
 import type { Recovered } from '../storage/txn-log.ts'
-import { Member } from './member.ts'
+import { Member, type MemberOptions } from './member.ts'
+import type { PageVote } from './server-log/page-vote.ts'
+import type { VotingReplica } from './server-log/server-vote.ts'
 import type { SignalingSetup } from './signaling-setup.ts'
 
 export type { IceServers } from '../mesh/ice-source.ts'
+
+type NoticeCode = Parameters<MemberOptions['notice']>[0] | 'Starting' | 'NotKept'
+
+interface Notice {
+  readonly code: NoticeCode
+  readonly message: string
+  readonly peer?: ReplicaId
+  readonly ends?: Exclude<NoticeCode, 'Over'>
+}
 
 export interface InProcessMemberOptions {
   readonly setup: SignalingSetup
@@ -31,7 +43,10 @@ export interface InProcessMemberOptions {
   readonly openConnection: OpenConnection | null
   /** If undefined, those that the signaling servers announce are used. */
   readonly iceServers: IceServers | undefined
-  readonly notice: (message: string) => void
+  readonly notice: (notice: Notice) => void
+  /** Runs the vote of a signaling server. Omitted for a gateway, which takes the vote itself. */
+  readonly witness?: Witness | undefined
+  readonly keepVote?: boolean
   /** Access to the replica's log, to copy it to signaling servers (the "server log"). */
   readonly serverLog: Pick<ServerLogSync, 'api'>
   /**
@@ -51,12 +66,22 @@ const TIME = {
   entropy: (length: number) => crypto.getRandomValues(new Uint8Array(length)),
 }
 
+/** A gateway is always online, so it never needs to catch up from a server log. */
+const NEVER_BEHIND = { lacksRecords: async () => false, takeRecords: async () => false }
+
+const votingWith = (witness: Witness): VotingReplica => ({
+  runWitness: async (end, roundTrip) => witness.start(end, roundTrip),
+  nextWrite: async (stored, room) => witness.next(stored, room),
+  witnessHeard: async (asked, stored) => witness.heard(asked, stored),
+  endWitness: async (reason) => witness.end(reason),
+})
+
 const TICK_MS = 250
 /** How often the request to close a dead session is retried, in milliseconds. */
 const REPEAT_MS = 1000
 
 /**
- * A member whose replica runs in the same thread, as in a gateway (an always-on member in Node). It
+ * A member whose replica runs in the same thread, as in a gateway or a keeper in Node. It
  * provides what a page's worker provides for a page's replica:
  * - LinkAcceptor runs the handshake on new links, the connections to other replicas.
  * - Introducer forwards signals, the messages that set up connections, over existing links.
@@ -65,13 +90,17 @@ const REPEAT_MS = 1000
  */
 export class InProcessMember {
   readonly #member: Member
-  readonly #sessions: DeadSessionCloser
+  readonly deadSessions: DeadSessionCloser
+  /** Undefined for a gateway, and if no signaling server can store the log. */
+  readonly vote: PageVote | undefined
+  readonly #witness: Witness | undefined
   readonly #introducer: Introducer
-  readonly #relay: ChannelRelay
+  readonly relay: ChannelRelay
   readonly #timers: ReturnType<typeof setInterval>[] = []
 
   constructor(options: InProcessMemberOptions, replica: RunningReplica) {
     const { setup, recovered, browser, files, openConnection, iceServers, notice, saidGoodbye, serverLog } = options
+    const { witness } = options
     const handle = (event: WorkerEvent): void => this.#member.handle(event)
     const sessions = new DeadSessionCloser(replica, saidGoodbye)
     const introducer = new Introducer(
@@ -84,7 +113,7 @@ export class InProcessMember {
     const links = new LinkAcceptor(
       // The handshake's greeting. `lasting`: this is a gateway. `talk`: it carries channel
       // messages.
-      { ...ownHello(recovered, browser), lasting: true, files: files !== null, talk: true },
+      { ...ownHello(recovered, browser), lasting: witness === undefined, files: files !== null, talk: true },
       TIME,
       (link) => {
         replica.linkOpened(link)
@@ -98,20 +127,22 @@ export class InProcessMember {
         entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
       },
     )
-    const { servers } = setup
-    // A signaling server may announce IPv6 addresses, which node-datachannel refuses.
-    const announced = servers && {
-      iceServers: async () => (await servers.iceServers()).filter(({ urls }) => !urls.includes('[')),
-    }
-    this.#sessions = sessions
-    this.#relay = relay
+    this.#witness = witness
+    this.vote = witness && setup.vote?.({ ensemble: recovered.ensemble, browser }, options, votingWith(witness), notice)
+    // A process connects to signaling servers only in order to meet other devices.
+    this.vote?.vote.expectOthers()
+    this.deadSessions = sessions
+    this.relay = relay
     this.#introducer = introducer
     this.#member = new Member({
       setup,
       identity: recovered,
       openConnection,
-      iceServers: chooseIceServers(iceServers, announced, (why) => notice(`LinkFailed: ${why}`)),
-      notice: (code, message) => notice(`${code}: ${message}`),
+      iceServers: chooseIceServers(iceServers, setup.servers, (message) => notice({ code: 'LinkFailed', message })),
+      notice: (code, message, peer, ends) => {
+        if (code === 'NoQuorum' && this.vote !== undefined) return this.vote.noQuorum(message, peer)
+        notice({ code, message, ...(peer && { peer }), ...(ends && { ends }) })
+      },
       replica: {
         addLink: async (peer, attempt, ends) => links.add(peer, attempt, ends),
         bindLink: (peer, attempt, binding) => links.bind(peer, attempt, binding),
@@ -123,33 +154,37 @@ export class InProcessMember {
           if (session !== null) sessions.add(session, 'said goodbye')
         },
       },
-      log: {
-        ...serverLog.api,
-        // This replica is always online, so it never needs to catch up from a server log.
-        lacksRecords: async () => false,
-        takeRecords: async () => false,
-      },
+      log: { ...serverLog.api, ...(witness === undefined ? NEVER_BEHIND : { vote: this.vote?.vote }) },
     })
+  }
+
+  /** The connections to the other members. */
+  get mesh(): Member['mesh'] {
+    return this.#member.mesh
   }
 
   /** Announces the replica to the other members, and starts the timers. */
   async join(): Promise<void> {
-    await this.#member.join()
     this.#timers.push(
-      setInterval(() => this.#member.handle({ kind: 'tick' }), TICK_MS),
-      setInterval(() => this.#sessions.repeat(), REPEAT_MS),
+      setInterval(() => {
+        this.#witness?.look()
+        this.#member.handle({ kind: 'tick' })
+      }, TICK_MS),
+      setInterval(() => this.deadSessions.repeat(), REPEAT_MS),
     )
+    await this.#member.join()
   }
 
   /** Must be called whenever the replica's state changes. */
   changed(state: Parameters<ReplicaListener['changed']>[0]): void {
-    this.#sessions.serving(state.serving)
+    this.deadSessions.serving(state.serving)
     // The electorate is all replicas that may be needed to elect a leader.
     this.#introducer.voters = state.electorate
+    this.#witness?.look()
     this.#member.handle({ kind: 'changed', state })
   }
 
-  /** Passes an event of the replica's file store to the member. */
+  /** Passes an event of the replica or its file store to the member. */
   handle(event: WorkerEvent): void {
     this.#member.handle(event)
   }
@@ -157,7 +192,8 @@ export class InProcessMember {
   /** Tells the other members that this one is leaving, and closes every connection. Idempotent. */
   leave(): void {
     for (const timer of this.#timers.splice(0)) clearInterval(timer)
-    this.#relay.close()
+    this.#witness?.end('the process has ended')
+    this.relay.close()
     this.#member.leave()
     this.#member.close()
   }

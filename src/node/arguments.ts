@@ -31,6 +31,9 @@ export function parse<const O extends Flags>(args: readonly string[], options: O
   }
 }
 
+/** Hides the invitations in a message, which a user may have put in place of any argument. */
+export const withoutLinks = (message: string): string => message.replace(/tk1-[\w-]+/g, '***')
+
 export function needed(value: string | undefined, argument: string): string {
   if (value === undefined || value === '') throw refuse(argument, 'is missing')
   return value

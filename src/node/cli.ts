@@ -2,6 +2,7 @@
 import { setDebugSink } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { withoutSecrets } from '../server/refusals.ts'
+import { withoutLinks } from './arguments.ts'
 import { runCommand } from './commands.ts'
 
 if (process.env['TABKEEPER_DEBUG'] === '1') setDebugSink((line) => process.stderr.write(`tabkeeper:node ${line}\n`))
@@ -17,6 +18,6 @@ try {
   // Expected errors, which have a code, are printed without a stack trace.
   const known = error instanceof KeeperError || (error instanceof Error && 'code' in error)
   const text = known ? (error as Error).message : error instanceof Error ? error.stack : error
-  process.stderr.write(`tabkeeper: ${withoutSecrets(String(text))}\n`)
+  process.stderr.write(`tabkeeper: ${withoutLinks(withoutSecrets(String(text)))}\n`)
   process.exitCode = error instanceof KeeperError && error.code === 'BadArguments' ? 2 : 1
 }

@@ -8,6 +8,7 @@ import { WebSocketProxy } from './proxy/proxy.ts'
 import { runShell } from './shell/shell.ts'
 import { backup, init, listOrDelete, signal } from './signal/commands.ts'
 import { usage } from './usage.ts'
+import { work } from './work/work.ts'
 
 /**
  * Runs a subcommand of `tabkeeper` to completion, and resolves with the exit code. Rejects with
@@ -22,6 +23,8 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     return 0
   }
   switch (command) {
+    case 'work':
+      return work(rest)
     case 'gateway':
       return gateway(rest)
     case 'proxy':
@@ -49,7 +52,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     default:
       throw refuse(
         command,
-        'is no command: there are gateway, proxy, signal, init, list, delete, backup and shell (tabkeeper --help)',
+        'is no command: there are work, gateway, proxy, signal, init, list, delete, backup and shell (tabkeeper --help)',
       )
   }
 }

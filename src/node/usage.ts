@@ -1,3 +1,20 @@
+const WORK = `tabkeeper work MODULE [OPTION]...
+
+  Runs tasks in child processes. MODULE calls serveTasks, as it does in a Web Worker. On SIGTERM
+  or SIGINT, running tasks return to their queues.
+
+  --link LINK      a member's or a guest's link. Prefer TABKEEPER_LINK in the environment, because
+                   other users of this machine can see arguments
+  --slots N        how many tasks of each queue run concurrently; default: one per core
+  --device NAME    the name under which other devices see this one; default: the host name
+
+ With a member's link:
+  --queue NAME     a queue to work on; may be given several times; default: every queue
+  --data DIR       the directory of the log and the files; default: tabkeeper-data
+  --always-on      get the second copy of each file, for devices that are never on together
+  --grace SECONDS  how long running tasks may continue after a signal; default 0
+`
+
 const GATEWAY = `tabkeeper gateway --listen HOST:PORT --data DIR [OPTION]...
 
   A replica with a log of its own, for any ZooKeeper client. Alone it is an ensemble of one; with
@@ -153,11 +170,13 @@ const COMMANDS: ReadonlyMap<string, string> = new Map([
   ['list', LIST],
   ['delete', DELETE],
   ['backup', BACKUP],
+  ['work', WORK],
   ['shell', SHELL],
 ])
 
 const ALL = `usage: tabkeeper <command> [OPTION]...
 
+  work       runs the tasks of a group of devices, without a browser
   gateway    a replica for ZooKeeper clients, alone or together with pages
   proxy      lets pages use ZooKeeper servers
   signal     introduces pages of different browsers to each other

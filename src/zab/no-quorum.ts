@@ -48,6 +48,8 @@ function describeMissing(peer: Peer, config: Config, away: readonly ReplicaId[])
   const { lastFollowed } = peer
   if (lastFollowed === null || !away.includes(lastFollowed.id))
     return `This page waits for replica ${away.join(', ')}: it was there when this page was last open, and may have continued with the only vote. Until it is back this page can read and not write; if it never comes back, \`recover\` continues without it.`
+  if (lastFollowed.isGateway)
+    return `The only vote is at a gateway (replica ${lastFollowed.id}), which has stopped or cannot be reached. Start it again, or continue without it with \`recover\`.`
   if (lastFollowed.browser === peer.options.browser)
     return 'The only vote is in another tab of this browser, which does not answer: it may be frozen. Show it, or close it.'
   const how =

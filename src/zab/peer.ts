@@ -324,7 +324,7 @@ export interface Peer {
    * The leader or relay that most recently brought this replica up to date. Null if none has since
    * this process started.
    */
-  lastFollowed: { readonly id: ReplicaId; readonly browser: string | undefined } | null
+  lastFollowed: { readonly id: ReplicaId; readonly browser: string | undefined; readonly isGateway: boolean } | null
   /** The notice `NoQuorum` was sent, and no leader has been found since. */
   noQuorumReported: boolean
   /**

@@ -285,7 +285,8 @@ export function learnerOnUpToDate(peer: Peer, role: Following, message: UpToDate
   if (message.committed > lastZxid(peer.history)) return stepDown(peer, 'UpToDate beyond the log', orders)
   role.phase = 'broadcast'
   role.progressAt = peer.now
-  peer.lastFollowed = { id: role.leader, browser: peer.links.get(role.leader)?.about.browser }
+  const about = peer.links.get(role.leader)?.about
+  peer.lastFollowed = { id: role.leader, browser: about?.browser, isGateway: about?.lasting === true }
   peer.noQuorumReported = false
   peer.search = null
   peer.defersUntil = 0

@@ -14,7 +14,7 @@ import type { Inspection } from '../api.ts'
  */
 export function inspection(
   name: string,
-  started: Started,
+  started: Pick<Started, 'ensemble' | 'replica' | 'forkedFrom' | 'incarnation' | 'browser'>,
   state: ReplicaState & { readonly held: HeldFiles },
   connections: ReturnType<Mesh['status']>,
   vote?: Pick<PageVote, 'names'>,

@@ -4,7 +4,7 @@ import type { KeeperOpenOptions } from '../api.ts'
 import { guestsChunk } from '../lazy.ts'
 
 /** The options of {@link workFor}. */
-export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | 'iceTransportPolicy'> {
+export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | 'iceTransportPolicy' | 'host'> {
   /**
    * How many tasks this page runs concurrently: 1 to 16, or `'cores'` for one per CPU core, up to
    * 16. Only handlers in Web Workers use several cores. The invitation may allow fewer.

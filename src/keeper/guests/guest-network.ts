@@ -6,10 +6,11 @@ import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connect
 import { ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
 import type { GuestNetwork } from '../../tasks/guests/guest-types.ts'
 import type { KeeperEvents, KeeperOpenOptions } from '../api.ts'
+import { hostOf } from '../host.ts'
 import { networkChunk } from '../joining/lazy-network.ts'
 import type { GuestMedia } from '../joining/network-chunk.ts'
 
-export type NetworkOptions = Pick<KeeperOpenOptions, 'signaling' | 'iceServers' | 'iceTransportPolicy'>
+export type NetworkOptions = Pick<KeeperOpenOptions, 'signaling' | 'iceServers' | 'iceTransportPolicy' | 'host'>
 
 /**
  * The number of invitation links that share one signaling connection. Each link uses two topics,
@@ -20,8 +21,9 @@ const TICK_MS = 1000
 /** The number of a link's latest guests whose return is noticed. A link has at most 1,024 slots. */
 const REMEMBERED_MAX = 2048
 
-export const connectionsBy = ({ iceTransportPolicy }: NetworkOptions): typeof openRtcConnection =>
-  iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection
+export const connectionsBy = (options: NetworkOptions): typeof openRtcConnection =>
+  hostOf(options)?.openConnection ??
+  (options.iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection)
 
 /**
  * Accepts connections from guests, which are pages that run tasks without being members. They
@@ -81,7 +83,7 @@ export async function guestNetwork(
     if (signal.aborted) return close()
     signal.addEventListener('abort', close)
     // Close the connections explicitly, so that guests notice immediately and not after a timeout.
-    addEventListener('pagehide', () => pipes.forEach((pipe) => void pipe.close()), { signal })
+    globalThis.addEventListener?.('pagehide', () => pipes.forEach((pipe) => void pipe.close()), { signal })
     // The acceptor answers nobody until it is told the role of its replica. Guests use no replica,
     // so this role is only a dummy.
     acceptor.roleChanged('leads')

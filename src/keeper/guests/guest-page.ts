@@ -13,12 +13,14 @@ import { machineCores } from '../../tasks/worker/core-share.ts'
 import { PageExecutor } from '../../tasks/worker/page-executor.ts'
 import type { HandlerModule } from '../../tasks/worker/pool-worker.ts'
 import { WorkerPool } from '../../tasks/worker/worker-pool.ts'
+import { hostOf } from '../host.ts'
 import { readInvitation } from '../joining/invitation-text.ts'
 import { networkChunk } from '../joining/lazy-network.ts'
 import { checkOpenOptions } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
 import { readDebugSwitch } from '../page/debug-switch.ts'
 import { nextTurn } from '../page/next-turn.ts'
+import { checkWebSocket } from '../page/platform.ts'
 import { keepAwake } from '../page/wake-lock.ts'
 import type { Guest, WorkForOptions } from './guest-api.ts'
 import { connectionsBy } from './guest-network.ts'
@@ -28,6 +30,7 @@ type Notice = Parameters<NonNullable<WorkForOptions['onNotice']>>[0]
 const WORK_FOR: WrongNames<WorkForOptions> = {
   slots: 'concurrency parallel',
   device: 'name',
+  host: 'runtime',
   keepAwake: 'wakeLock noSleep',
   signaling: 'servers',
   iceServers: 'ice stun turn',
@@ -88,6 +91,8 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
   const known = Object.fromEntries(Object.entries(own).filter(([name]) => name in WORK_FOR))
   // Validate the network options as `Keeper.open` would.
   const network = checkOpenOptions({ ...known, signaling: own.signaling ?? signaling, ensemble: id, secret })
+  if (network.host === undefined) checkWebSocket()
+  const clock = hostOf(network)?.clock ?? pageClock
 
   const told = new Set<string>()
   // Emits each distinct notice only once.
@@ -102,16 +107,16 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
   try {
     const connector = new ThinClientConnector({
       ...(await media.topicOf(id, secret)),
-      ...{ ensemble: id, self: randomReplica(crypto), random: Math.random, after: pageClock.after },
+      ...{ ensemble: id, self: randomReplica(crypto), random: Math.random, after: clock.after },
       ...{ iceServers: media.iceServers, openConnection: connectionsBy(network) },
     })
     // A module of handlers runs in a pool of Web Workers, and plain functions run in this page.
     const isModule = given instanceof URL || typeof given === 'function'
     const executor = isModule
-      ? await WorkerPool.open(given as HandlerModule, pageClock, signal)
-      : new PageExecutor(given, pageClock)
+      ? await WorkerPool.open(given as HandlerModule, clock, signal)
+      : new PageExecutor(given, clock)
     const terms = { until, signal, tell, told, whyUnreachable: media.whyUnreachable }
-    const parts = { executor, slots, device, keepAwake: staysAwake ? keepAwake : undefined }
+    const parts = { executor, clock, slots, device, keepAwake: staysAwake ? keepAwake : undefined }
     const guest = new GuestPage(connector, parts, terms)
     void guest.ended.then(media.end)
     // `reason` is undefined if a member has accepted the guest. Otherwise it is the reason why the
@@ -153,7 +158,7 @@ class GuestPage implements Guest {
 
   constructor(
     connector: ThinClientConnector,
-    parts: Pick<GuestRunnerParts, 'executor' | 'slots' | 'device' | 'keepAwake'>,
+    parts: Pick<GuestRunnerParts, 'executor' | 'clock' | 'slots' | 'device' | 'keepAwake'>,
     terms: GuestTerms,
   ) {
     const { tell, told } = terms
@@ -163,7 +168,8 @@ class GuestPage implements Guest {
       served = resolve
     })
     const runs: GuestRunnerParts = {
-      ...{ ...parts, clock: pageClock, nextTurn },
+      ...parts,
+      nextTurn,
       welcomed: () => {
         this.connected = true
         if (told.size > 0) tell({ code: 'Over', message: 'A page serves this link now.' })
@@ -183,7 +189,7 @@ class GuestPage implements Guest {
       connector.hangUp()
     }
     signal.addEventListener('abort', hangUp)
-    globalThis.addEventListener('pagehide', hangUp, { signal })
+    globalThis.addEventListener?.('pagehide', hangUp, { signal })
     this.ended = this.#work(connector, runs, { ...terms, signal }).finally(() => {
       this.#stop.abort()
       connector.close()

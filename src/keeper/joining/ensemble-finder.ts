@@ -15,7 +15,12 @@ import type { WorkerHost } from '../tab/worker-host.ts'
 /** A started Web Worker, and the ids and state of the replica that it runs. */
 export type Entered = readonly [WorkerHost, Started]
 /** Starts the Web Worker that runs this page's replica. */
-export type Start = (options: Pick<StartOptions, 'create' | 'join' | 'fork' | 'move'>) => Promise<Entered>
+export type Start<E = Entered> = (options: Pick<StartOptions, 'create' | 'join' | 'fork' | 'move'>) => Promise<E>
+/** What EnsembleFinder needs of a started replica, in a page or in Node. */
+export type Candidate = readonly [
+  { terminate(): void; readonly replica: { discard(): Promise<void> } },
+  Pick<Started, 'ensemble' | 'founded' | 'unused'>,
+]
 
 // All times are in milliseconds.
 
@@ -73,10 +78,10 @@ function silenceOf(server: Status | undefined): string {
  * arbitrates: it grants one page a lease, and that page confirms the new ensemble's id before the
  * lease expires. The server sees only a hash of that id, called its *mark*.
  */
-export class EnsembleFinder {
+export class EnsembleFinder<E extends Candidate> {
   readonly #setup: SignalingSetup
   readonly #options: CheckedOptions
-  readonly #start: Start
+  readonly #start: Start<E>
   readonly #notice: (notice: KeeperEvents['notice']) => void
   /** The random id of this page's attempt to create the ensemble. */
   readonly #claim = toHex(crypto.getRandomValues(new Uint8Array(16)))
@@ -86,7 +91,7 @@ export class EnsembleFinder {
   constructor(
     setup: SignalingSetup,
     options: CheckedOptions,
-    start: Start,
+    start: Start<E>,
     notice: (notice: KeeperEvents['notice']) => void,
   ) {
     this.#setup = setup
@@ -104,7 +109,7 @@ export class EnsembleFinder {
    *
    * It keeps trying until one of them exists. Rejects as `Keeper.open` does.
    */
-  async enter(): Promise<Entered> {
+  async enter(): Promise<E> {
     const here = await this.#startHere()
     if (here === null) return this.#joinOrFound()
     // `unused` means that nothing was ever written to the stored ensemble, so it may be discarded.
@@ -120,7 +125,7 @@ export class EnsembleFinder {
    * stored replica has a different secret than this page, the page looks for an ensemble with its
    * own secret and joins it. If it finds none, this rejects with WrongSecret.
    */
-  async #startHere(): Promise<Entered | null> {
+  async #startHere(): Promise<E | null> {
     try {
       return await this.#start({ create: 'never' })
     } catch (error) {
@@ -136,11 +141,11 @@ export class EnsembleFinder {
     }
   }
 
-  #join(ensemble: EnsembleId): Promise<Entered> {
+  #join(ensemble: EnsembleId): Promise<E> {
     return this.#start({ create: 'never', join: ensemble })
   }
 
-  async #joinOrFound(): Promise<Entered> {
+  async #joinOrFound(): Promise<E> {
     // `enough` cuts the first search for members short. `findOrCreate` alternates between searching
     // and `#tryToFound`, and resolves with the id that members report, or with the started replica.
     const enough = this.#setup.servers?.firstOpen.then(() => wait(ANSWER_WAIT))
@@ -153,7 +158,7 @@ export class EnsembleFinder {
    * is one. Otherwise creates the ensemble if this page may. If it can do neither, it resolves with
    * the milliseconds to search for members before the next attempt.
    */
-  async #tryToFound(): Promise<Entered | number> {
+  async #tryToFound(): Promise<E | number> {
     const { servers, topic } = this.#setup
     // `kept` is the id of the ensemble whose log a signaling server stores. It is null or undefined
     // if there is none, and false if the server could not be read.
@@ -191,7 +196,7 @@ export class EnsembleFinder {
    * offline. That happens if this page was closed while creating its own, and another page has
    * created one since.
    */
-  async #ownOrOther([host, { ensemble: own }]: Entered): Promise<EnsembleId | null> {
+  async #ownOrOther([host, { ensemble: own }]: E): Promise<EnsembleId | null> {
     const { servers, topic } = this.#setup
     const terms = { ms: GIVE_WAY_WAIT, signal: this.#options.signal, own }
     const found = await findEnsemble(this.#setup, terms).catch((error: unknown) => {
@@ -207,7 +212,7 @@ export class EnsembleFinder {
     return answer?.kind === 'refused' && answer.founded ? null : own
   }
 
-  async #discard([host]: Entered): Promise<void> {
+  async #discard([host]: E): Promise<void> {
     await host.replica.discard().catch(swallow())
     host.terminate()
   }

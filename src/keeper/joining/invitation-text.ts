@@ -4,6 +4,7 @@ import { fromBase64, fromUtf8, toBase64, utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
+import type { SignalingSetup } from '../../member/signaling-setup.ts'
 import { DEVICE_LENGTH_MAX } from '../options.ts'
 import { urlOf } from '../page/url.ts'
 
@@ -48,6 +49,18 @@ const PREFIX = 'tk1-'
 const PARAMETER = 'tabkeeper'
 const LENGTH_MAX = 16_384
 const CLOSING_BRACE = 0x7d
+
+/** Builds the invitation for a member or a client from a member's signaling setup. */
+export function invitationOf(
+  { key, name, urls }: SignalingSetup,
+  id: EnsembleId,
+  role: 'member' | 'client',
+): Invitation {
+  // Both keys are derived from the ensemble's secret. A member gets the root key. A client gets a
+  // weaker key, with which it cannot become a member.
+  const secret = (role === 'client' ? key?.client : key?.root) ?? null
+  return { ensemble: name, id, role, secret, signaling: urls }
+}
 
 /** Encodes an invitation, using only characters that need no escaping in a URL. */
 export function writeInvitation(invitation: Invitation): string {

@@ -6,7 +6,6 @@ import { probablyMeant } from '../../base/probably-meant.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { ensemblesHere } from '../../member/local-data.ts'
-import type { SignalingSetup } from '../../member/signaling-setup.ts'
 import { createLink, listLinks, revokeLink } from '../../tasks/guests/guest-links.ts'
 import type { GuestLinkInfo, GuestTerms } from '../../tasks/guests/guest-types.ts'
 import type { KeeperOpenOptions } from '../api.ts'
@@ -78,18 +77,6 @@ function refuseIgnoredLimits(options: InvitationOptions, isGuest: boolean): void
     throw refuse(limit, "needs role: 'guest'. Any other link gives access to all data until the secret is changed")
 }
 
-/** Builds the invitation for a member or a client from a member's signaling setup. */
-export function invitationOf(
-  { key, name, urls }: SignalingSetup,
-  id: EnsembleId,
-  role: 'member' | 'client',
-): Invitation {
-  // Both keys are derived from the ensemble's secret. A member gets the root key. A client gets a
-  // weaker key, with which it cannot become a member.
-  const secret = (role === 'client' ? key?.client : key?.root) ?? null
-  return { ensemble: name, id, role, secret, signaling: urls }
-}
-
 /** Implements `Keeper.invitation`. */
 export async function invite(parts: KeeperParts, options: InvitationOptions): Promise<string> {
   const { page, role = 'member', server } = checkOptions(options, INVITATION)
@@ -154,7 +141,7 @@ export async function joining(text: string | URL, options: Partial<KeeperOpenOpt
   if (server !== undefined) return checkOpenOptions({ ...own, role, ensemble, secret, server })
   const by = signaling.length > 0 ? { signaling } : {}
   const checked = checkOpenOptions({ ...by, ...own, role, ensemble, secret, create: 'never' })
-  if (checked.signaling === undefined) await demandHere(invitation)
+  if (checked.signaling === undefined) await demandHere(invitation, checked)
   return { ...checked, ...(role === 'client' && secret !== null ? { clientKey: secret } : {}), join: id }
 }
 
@@ -162,9 +149,9 @@ export async function joining(text: string | URL, options: Partial<KeeperOpenOpt
  * Throws `NoNode` unless this browser already knows the ensemble. It is called for invitations
  * without signaling servers, with which the page could never find a member in another browser.
  */
-async function demandHere({ ensemble, id, device }: Invitation): Promise<void> {
+async function demandHere({ ensemble, id, device }: Invitation, { host }: CheckedOptions): Promise<void> {
   // If the page may not use storage, leave it to `Keeper.open` to report that.
-  const here = await ensemblesHere(ensemble).catch(swallow(null))
+  const here = host === undefined ? await ensemblesHere(ensemble).catch(swallow(null)) : new Set()
   if (here === null || here.has(id)) return
   const where = device === undefined ? '' : `, on ${device}`
   const why = 'It names no signaling server, by which other browsers could find that one: give `signaling`.'

@@ -11,10 +11,11 @@ import { deriveClientKeys, deriveSecretKeys, type SecretKeys } from '../../signa
 import { SeveralSignalings } from '../../signaling/several.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
+import { hostOf } from '../host.ts'
 import { type CheckedOptions, isOwnSignaling, isSignaling } from '../options.ts'
 import { withOwnChanges } from '../secret/own-change.ts'
 import { failedStep, type LinkStatus, reportBlockedServers, whyUnreachable } from './blocked-servers.ts'
-import { EnsembleFinder } from './ensemble-finder.ts'
+import { EnsembleFinder, type Entered } from './ensemble-finder.ts'
 import type { PageSignaling } from './page-signaling.ts'
 
 export { expectOthers, expectsOthers } from '../../member/server-log/expected-devices.ts'
@@ -143,11 +144,15 @@ export async function routeForGuests({
 
 /** Connects to the signaling servers, for a guest or for a page that serves guests. */
 export async function guestMedia(
-  { signaling, iceServers }: Pick<CheckedOptions, 'signaling' | 'iceServers'>,
+  options: Pick<CheckedOptions, 'signaling' | 'iceServers' | 'host'>,
   route: string,
   failed: (message: string) => void,
 ): Promise<GuestMedia> {
-  const { servers, openMedia, end } = connectMedia(mediaOf(signaling), route, failed)
+  const { signaling, iceServers } = options
+  const host = hostOf(options)
+  const ofPage = mediaOf(signaling)
+  const media = host === undefined ? ofPage : { urls: ofPage.urls, connect: host.openSocket }
+  const { servers, openMedia, end } = connectMedia(media, route, failed)
   const stop = watchServers(servers, failed)
   const relay = relayOf(servers, failed)
   return {
@@ -194,6 +199,5 @@ const relayOf = (servers: SignalServers | null, failed: (message: string) => voi
   servers && raceRelay({ servers, now: () => performance.now(), report: withoutRepeats(failed) })
 
 /** Finds or creates the ensemble, and starts this page's replica in it. */
-export const enterEnsemble = (
-  ...given: ConstructorParameters<typeof EnsembleFinder>
-): ReturnType<EnsembleFinder['enter']> => new EnsembleFinder(...given).enter()
+export const enterEnsemble = (...given: ConstructorParameters<typeof EnsembleFinder<Entered>>): Promise<Entered> =>
+  new EnsembleFinder(...given).enter()

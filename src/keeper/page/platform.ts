@@ -3,6 +3,10 @@ import { hasWebRtc } from '../../mesh/connection.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import { isOwnSignaling, usesServers } from '../options.ts'
 
+/** Returns the remedy for a program that runs in Node, or nothing in a page. */
+const inNode = (): string =>
+  'document' in globalThis ? '' : ' In Node, pass the option `host`: see nodeHost in tabkeeper/node.'
+
 const NEEDED = {
   client: ['BroadcastChannel'],
   member: ['Worker', 'BroadcastChannel', 'MessageChannel', 'indexedDB'],
@@ -44,7 +48,7 @@ export function checkPlatform(
   if (missing.length > 0)
     throw new KeeperError(
       'Unsupported',
-      `Tabkeeper runs in a page of a browser that has ${missing.join(', ')}: Chrome or Edge 116, Firefox 126 or Safari 17.4, or later. Safari's Lockdown Mode removes such features: turn it off for this site.`,
+      `Tabkeeper runs in a page of a browser that has ${missing.join(', ')}: Chrome or Edge 116, Firefox 126 or Safari 17.4, or later. Safari's Lockdown Mode removes such features: turn it off for this site.${inNode()}`,
     )
   if (!hasRoute && (role === 'client' || isOwnSignaling(signaling)))
     throw new KeeperError(
@@ -56,5 +60,5 @@ export function checkPlatform(
 
 /** Throws `Unsupported` if this page cannot be a client of ZooKeeper servers. */
 export function checkWebSocket(): void {
-  if (!('WebSocket' in globalThis)) throw new KeeperError('Unsupported', 'Tabkeeper needs WebSocket here.')
+  if (!('WebSocket' in globalThis)) throw new KeeperError('Unsupported', `Tabkeeper needs WebSocket here.${inNode()}`)
 }

@@ -11,7 +11,7 @@ let lingering: ReturnType<typeof setTimeout> | undefined
 
 /** Keeps the screen on until `work` has settled, if the browser allows it. */
 export function keepAwake(work: Promise<unknown>): void {
-  if (!('wakeLock' in navigator)) return
+  if (globalThis.navigator?.wakeLock === undefined) return
   const end = (): void => {
     if (--working === 0) lingering = setTimeout(release, LINGER_MS)
   }

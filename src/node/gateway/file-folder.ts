@@ -3,6 +3,9 @@ import { mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Folder } from '../../files/folder-store.ts'
 
+/** As in a page, a file of up to this many bytes is copied, so that it outlasts its task. */
+const COPIED_MAX = 64 * 1024 * 1024
+
 /** Returns a `catch` handler that turns ENOENT into `value`, and rethrows other errors. */
 const ifMissing =
   <T>(value: T) =>
@@ -12,7 +15,7 @@ const ifMissing =
   }
 
 /**
- * Implements `Folder` on Node's file system. A gateway (a replica that runs in Node) stores the
+ * Implements `Folder` on Node's file system. A replica that runs in Node stores the
  * content of the ensemble's files in it. The directory is created on demand. `room` returns the
  * free disk space in bytes.
  */
@@ -23,7 +26,8 @@ export const serverFolder = (path: string): Folder => ({
     const content = await openAsBlob(join(path, name))
     return {
       size: content.size,
-      content: async (to) => content.slice(0, to),
+      content: async (to) =>
+        to > COPIED_MAX ? content.slice(0, to) : new Blob([await content.slice(0, to).arrayBuffer()]),
       read: async (from, to) => new Uint8Array(await content.slice(from, to).arrayBuffer()),
     }
   },

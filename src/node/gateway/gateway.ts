@@ -1,27 +1,18 @@
-import { randomBytes } from 'node:crypto'
-import { swallow } from '../../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
-import type { EnsembleId, ReplicaId, SessionId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
+import { unlessAborted } from '../../client/abort.ts'
 import { isSignal, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
-import { multiPacket } from '../../client/multi-packet.ts'
-import type { IceServers, InProcessMember } from '../../member/in-process-member.ts'
-import type { ReplicaListener, ReplicaState } from '../../replica/api.ts'
-import { bootstrapLog, votersOfEntry } from '../../replica/bootstrap.ts'
-import { Replica } from '../../replica/replica.ts'
-import { ServerLogSync } from '../../replica/server-log/server-log-sync.ts'
-import { Server } from '../../sessions/server.ts'
+import type { IceServers } from '../../member/in-process-member.ts'
+import type { ReplicaState } from '../../replica/api.ts'
+import { votersOfEntry } from '../../replica/bootstrap.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
-import { LeadersDispatcher } from '../../tasks/dispatcher/leaders-dispatcher.ts'
-import { recordOfLease } from '../../tasks/queue-paths.ts'
-import { returnTasks } from '../../tasks/worker/return-tasks.ts'
-import { type NewIdentity, openLevelLog } from '../leveldb/txn-log.ts'
+import { openLevelLog } from '../leveldb/txn-log.ts'
 import { type Address, checkAddress } from '../net/address.ts'
-import { gatewayFiles } from './files.ts'
 import { answerWord, type Word } from './four-letter-words.ts'
 import { GatewayMember } from './member.ts'
-import { nodeClock, nodePlatform } from './node-platform.ts'
+import { nodeClock } from './node-platform.ts'
+import { NodeReplica, newIdentity } from './node-replica.ts'
 import { QuorumNotice } from './quorum-notice.ts'
 import { TcpListener } from './tcp-listener.ts'
 
@@ -123,9 +114,7 @@ const GATEWAY: WrongNames<GatewayOptions> = {
  * ensemble of pages, and stays online after the last page has closed.
  */
 export class Gateway {
-  readonly #replica: Replica
-  /** Links the replica to the other members of its ensemble. Null for a standalone gateway. */
-  readonly #member: InProcessMember | null
+  readonly #node: NodeReplica
   readonly #listener: TcpListener
   readonly #options: GatewayOptions
   #address: Address
@@ -177,10 +166,10 @@ export class Gateway {
   ): Promise<Gateway> {
     const { log, recovered } = await openLevelLog(options.data, {
       newIdentity: async () => {
-        // `newIdentity` may wait for days until a member answers. Open the port before that,
+        // `seek` may wait for days until a member answers. Open the port before that,
         // because health checks probe it.
         if (ensembleMember !== null) await clients.listen(options.listen)
-        return newIdentity(ensembleMember, options.abort)
+        return newIdentity((await ensembleMember?.seek(options.abort)) ?? null)
       },
       ...(ensembleMember === null ? {} : { secretTag: await ensembleMember.secretTag() }),
     })
@@ -191,34 +180,11 @@ export class Gateway {
         `(--ensemble) is missing: the log in ${options.data} belongs to an ensemble with other members`,
       )
     }
-    // `copied` means that the data directory was copied, as when a backup is restored. The log may
-    // then be stale, so the replica first waits for other members. A standalone gateway has none to
-    // wait for.
-    const copied = recovered.copied === true && ensembleMember !== null
-    if (copied)
-      options.notice?.(
-        `WentBackwards: ${options.data} was copied since the gateway last ran, so pages may have newer data. It waits ten seconds for them, then continues.`,
-      )
-    // `browser` names a failure domain: replicas with the same value may fail together, like the
-    // tabs of one browser. A gateway is a failure domain of its own.
-    const browser = `node-${recovered.replica}`
-    // The dispatcher assigns queued tasks to workers. It runs only while this replica leads.
-    const dispatcher = new LeadersDispatcher({
-      clock: nodeClock,
-      random: (into) => crypto.getRandomValues(into),
-      wallTime: () => Date.now(),
-    })
-    let member: InProcessMember | null = null
-    let files: ReturnType<typeof gatewayFiles> | null = null
-    let resolveServing: (() => void) | undefined
-    let rejectServing: ((why: KeeperError) => void) | undefined
+    let resolveServing: ((state: 'serving') => void) | undefined
     let resolveEnded: ((why: KeeperError | null) => void) | undefined
-    const untilServing = new Promise<void>((resolve, reject) => {
+    const untilServing = new Promise<'serving'>((resolve) => {
       resolveServing = resolve
-      rejectServing = reject
     })
-    // A member of an ensemble does not await this promise, and may be closed before it serves.
-    untilServing.catch(swallow())
     const ended = new Promise<KeeperError | null>((resolve) => {
       resolveEnded = resolve
     })
@@ -229,65 +195,32 @@ export class Gateway {
           : 'NoQuorum: too few voters are reachable; clients are refused until a quorum is back',
       ),
     )
-    const aborted = (): void => rejectServing?.(abortedBySignal(options.abort))
-    const listener: ReplicaListener = {
-      changed: (state) => {
-        member?.changed(state)
-        quorumNotice.serving(state.serving)
-        if (state.serving) resolveServing?.()
-      },
-      // Pages expect the leader's process to run the task dispatchers. A standalone gateway runs
-      // none: as with a ZooKeeper server, its clients run the dispatchers themselves.
-      leading: () => ensembleMember !== null && dispatcher.start(replica),
-      notLeading: () => {
-        serverLog.wake()
-        dispatcher.stop()
-      },
-      delivered: () => serverLog.wake(),
-      notice: (code, message) => options.notice?.(`${code}: ${message}`),
-      ended: (why) => {
-        dispatcher.stop()
-        files?.close()
-        quorumNotice.end()
-        resolveEnded?.(why)
-        rejectServing?.(why ?? new KeeperError('Closed', 'the gateway was closed'))
-      },
-    }
-    // The state machine: the tree, its sessions and its watches.
-    const server = new Server({
-      enforceQuota: options.enforceQuota ?? false,
-      ...(options.superDigest === undefined ? {} : { superDigest: options.superDigest }),
-      // When a page closes gracefully, its running tasks go back to their queues.
-      lastRequests: (ephemerals, read) => returnTasks(ephemerals, read).map(multiPacket),
-      // The watch event that assigns a task to a worker also carries the task's record.
-      nodeToBringWith: recordOfLease,
-    })
-    const replica = new Replica({
-      log,
-      recovered: { ...recovered, copied },
-      server,
-      platform: nodePlatform,
-      listener,
-      browser,
+    const node = new NodeReplica(log, recovered, {
+      data: options.data,
+      network: ensembleMember?.network ?? null,
       voters: ensembleMember === null ? 1 : (options.ensemble?.voters ?? 3),
-      // Unlike a page, a gateway stays online, so it is preferred as leader and as the only voter.
-      lasting: true,
+      isGateway: true,
+      alwaysOn: true,
+      enforceQuota: options.enforceQuota,
+      superDigest: options.superDigest,
+      changed: ({ serving }) => {
+        quorumNotice.serving(serving)
+        if (serving) resolveServing?.('serving')
+      },
+      notice: ({ code, message }) => options.notice?.(`${code}: ${message}`),
     })
-    // A signaling server may store a copy of the log, which the leader keeps up to date. The
-    // listener above calls `serverLog.wake()` after each commit (`delivered`), and when this
-    // replica stops leading.
-    const serverLog = new ServerLogSync(replica, log, recovered.ensemble, server, () => new Server())
-    files = ensembleMember && gatewayFiles(options.data, recovered, browser, replica, (event) => member?.handle(event))
-    // Called when a page has announced its shutdown, so that `lastRequests` applies to its session.
-    const saidGoodbye = (session: SessionId): void => server.saidGoodbye(session)
-    member = ensembleMember?.member(replica, { recovered, browser, files, saidGoodbye, serverLog }) ?? null
-    const gateway = new Gateway(replica, options, ended, member, clients)
+    void node.ended.then((why) => {
+      quorumNotice.end()
+      resolveEnded?.(why)
+    })
+    const gateway = new Gateway(node, options, ended, clients)
     quorumNotice.serving(false)
-    replica.start()
-    options.abort?.addEventListener('abort', aborted, { once: true })
-    if (options.abort?.aborted === true) aborted()
     try {
-      await (member === null ? untilServing : member.join())
+      await node.start()
+      if (ensembleMember === null) {
+        const outcome = await unlessAborted(Promise.race([untilServing, ended]), options.abort, abortedBySignal)
+        if (outcome !== 'serving') throw outcome ?? new KeeperError('Closed', 'the gateway was closed')
+      }
       if (options.abort?.aborted === true) throw abortedBySignal(options.abort)
       gateway.#address = await gateway.#listener.listen(options.listen)
       // `retired` aborts when the ensemble's secret was changed. The gateway then shuts down.
@@ -298,29 +231,26 @@ export class Gateway {
         void gateway.close()
       })
     } catch (error) {
-      member?.leave()
-      await replica.close()
+      await node.close()
       throw error
     }
     return gateway
   }
 
   private constructor(
-    replica: Replica,
+    node: NodeReplica,
     options: GatewayOptions,
     ended: Promise<KeeperError | null>,
-    member: InProcessMember | null,
     listener: TcpListener,
   ) {
-    this.#member = member
-    this.#replica = replica
+    this.#node = node
     this.#options = options
     this.#address = options.listen
     this.ended = ended
     this.#listener = listener
     listener.serve({
       connected: (pipe, address) =>
-        replica.clientConnected(pipe, { from: 'tcp', address, standalone: options.ensemble === undefined }),
+        node.replica.clientConnected(pipe, { from: 'tcp', address, standalone: options.ensemble === undefined }),
       answer: (word) => this.#answer(word),
     })
   }
@@ -332,7 +262,7 @@ export class Gateway {
 
   /** Returns the state of the gateway's replica and its links, as plain data, for diagnostics. */
   inspect(): Promise<ReplicaState> {
-    return this.#replica.inspect()
+    return this.#node.replica.inspect()
   }
 
   /**
@@ -341,12 +271,11 @@ export class Gateway {
    */
   async close(): Promise<void> {
     await this.#listener.close()
-    await this.#replica.close()
-    this.#member?.leave()
+    await this.#node.close()
   }
 
   async #answer(word: Word): Promise<string> {
-    const state = await this.#replica.inspect()
+    const state = await this.#node.replica.inspect()
     const settings = {
       clientPort: this.#address.port,
       clientPortAddress: this.#address.host,
@@ -384,16 +313,4 @@ function votesAlone({ replica, entries, baseConfig }: Recovered): boolean {
   const config = entries.findLast(({ kind }) => kind === 'config') ?? baseConfig
   const voters = config === null ? [] : votersOfEntry(config)
   return voters.length === 1 && voters[0] === replica
-}
-
-/**
- * Chooses the replica id and the ensemble id for an empty data directory. If `seek` finds an
- * ensemble, the gateway joins it with an empty log. Otherwise the gateway creates an ensemble,
- * whose first log entries make this replica the only voter.
- */
-async function newIdentity(ensembleMember: GatewayMember | null, abort: AbortSignal | undefined): Promise<NewIdentity> {
-  const replica = (randomBytes(6).readUIntBE(0, 6) || 1) as ReplicaId
-  const joined = (await ensembleMember?.seek(abort)) ?? null
-  const ensemble = joined ?? (randomBytes(16).toString('hex') as EnsembleId)
-  return { ensemble, replica, entries: joined === null ? bootstrapLog(ensemble, replica) : [] }
 }

@@ -2,41 +2,21 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
-import { parseIceServers } from '../../base/ice-servers.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
 import { checkIceOption, checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { findOrCreate } from '../../member/find-ensemble.ts'
-import { InProcessMember, type InProcessMemberOptions } from '../../member/in-process-member.ts'
-import { checkIceServers, type NativeWebRtc, nativeConnectionsBy } from '../../member/links/native-connection.ts'
+import { type NativeWebRtc, nativeConnectionsBy } from '../../member/links/native-connection.ts'
 import { type SecretSetup, setUpNetworkSignaling } from '../../member/network-signaling.ts'
-import type { RunningReplica } from '../../replica/api.ts'
 import { secretTag } from '../../storage/secret-tag.ts'
+import { demandUsable, loadWebRtc } from '../net/web-rtc.ts'
 import type { EnsembleOptions } from './gateway.ts'
+import type { Network } from './node-replica.ts'
 import { signalDial } from './signal-dial.ts'
-
-/**
- * A native package, loaded only if the gateway joins or creates an ensemble of pages. The name is a
- * variable, so that no bundler follows the import.
- */
-const WEBRTC = 'node-datachannel'
 
 /** How long a gateway that creates an ensemble waits for its signaling server, in milliseconds. */
 const SERVER_WAIT = 2000
-
-/** Loads WebRTC. Emits a notice and returns null if the package is missing or fails to load. */
-async function loadWebRtc(notice: (message: string) => void): Promise<NativeWebRtc | null> {
-  try {
-    const [{ PeerConnection }, { RTCDataChannel }] = await Promise.all([import(WEBRTC), import(`${WEBRTC}/polyfill`)])
-    return { PeerConnection, RTCDataChannel }
-  } catch (error) {
-    const isMissing = (error as { readonly code?: string }).code === 'ERR_MODULE_NOT_FOUND'
-    const why = isMissing ? 'is not installed' : `does not run here (${String(error)})`
-    notice(`${WEBRTC} ${why}: the signaling server carries the links to pages.`)
-    return null
-  }
-}
 
 /**
  * The valid options, each with names that callers may use by mistake, for a "did you mean" warning.
@@ -76,8 +56,7 @@ const isSocketAddress = (url: unknown): boolean =>
 
 /**
  * Connects a gateway to the pages of its ensemble. `Gateway.start` calls `open` to set up signaling
- * and WebRTC, `seek` to find the ensemble if the data directory is empty, and `member` to create
- * the object that links the running replica to the other members.
+ * and WebRTC, and `seek` to find the ensemble if the data directory is empty.
  */
 export class GatewayMember {
   readonly #options: EnsembleOptions
@@ -94,20 +73,14 @@ export class GatewayMember {
   static async open(options: EnsembleOptions, notice: (message: string) => void): Promise<GatewayMember> {
     check(options)
     const { name, secret, signal, iceServers = [] } = options
-    const webRtc = await loadWebRtc(notice)
-    const { servers, unusable } = parseIceServers(iceServers)
-    const listed = [...servers, ...unusable.map((urls) => ({ urls }))]
-    if (webRtc === null && (typeof iceServers === 'function' || listed.length > 0))
-      throw new KeeperError('Unsupported', `iceServers (--ice) need WebRTC: npm install ${WEBRTC}`)
-    // If `iceServers` is a function, its results cannot be checked yet. A bad result makes only the
-    // connection that uses it fail.
-    if (webRtc !== null) checkIceServers(webRtc, listed)
+    const webRtc = await loadWebRtc((message) => notice(message))
+    demandUsable(webRtc, iceServers)
     const retired = new AbortController()
     const setup = await setUpNetworkSignaling({
       name,
       secret,
       urls: signal,
-      connect: signalDial(notice),
+      connect: signalDial((message) => notice(`LinkFailed: ${message}`)),
       notice: (code, message) => {
         if (code !== 'SecretChanged') return notice(`${code}: ${message}`)
         retired.abort(new KeeperError('WrongSecret', `${message} Start the gateway with it and an empty folder.`))
@@ -183,24 +156,9 @@ export class GatewayMember {
       )
   }
 
-  /**
-   * Creates the object that links the running replica to the other members. `about` has the log's
-   * content (`recovered`), the gateway's id as a failure domain (`browser`), its file store, a
-   * callback for sessions whose pages closed gracefully (`saidGoodbye`), and the synchronization
-   * with the log's copy at a signaling server (`serverLog`).
-   */
-  member(
-    replica: RunningReplica,
-    about: Pick<InProcessMemberOptions, 'recovered' | 'browser' | 'files' | 'saidGoodbye' | 'serverLog'>,
-  ): InProcessMember {
-    const options = {
-      ...about,
-      setup: this.#setup,
-      openConnection: this.#webRtc && nativeConnectionsBy(this.#webRtc),
-      iceServers: this.#options.iceServers,
-      notice: this.#notice,
-    }
-    return new InProcessMember(options, replica)
+  get network(): Network {
+    const openConnection = this.#webRtc && nativeConnectionsBy(this.#webRtc)
+    return { setup: this.#setup, openConnection, iceServers: this.#options.iceServers }
   }
 
   end(): void {

@@ -18,6 +18,22 @@ export const nodePlatform: Platform = {
 
 const elapsed = new ElapsedTime(nodePlatform)
 
+/** A timer of up to this many milliseconds may be one that closing a keeper waits for. */
+const SHORT_MS = 1000
+
+/**
+ * The clock of keepers, guests and gateways. Its long timers do not keep the process alive, so that
+ * it exits after `close` even if a deadline or a backoff is still pending.
+ */
+export const keeperClock: Clock = {
+  now: () => elapsed.now(),
+  after: (ms, then) => {
+    const timer = setTimeout(then, ms)
+    if (ms > SHORT_MS) timer.unref()
+    return () => clearTimeout(timer)
+  },
+}
+
 /** A monotonic clock that keeps counting while the machine is suspended. */
 export const nodeClock: Clock = {
   now: () => elapsed.now(),

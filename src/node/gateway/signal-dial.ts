@@ -9,7 +9,7 @@ import { dialFailure } from '../net/address.ts'
 const OPEN_WITHIN = 9000
 
 /**
- * Returns the function with which a gateway opens WebSockets to signaling servers. If a server is
+ * Returns the function with which a process opens WebSockets to signaling servers. If a server is
  * unreachable, `notice` receives the reason, but only once until a connection succeeds again.
  */
 export function signalDial(notice: (message: string) => void): (url: string) => WebSocket {
@@ -25,7 +25,7 @@ export function signalDial(notice: (message: string) => void): (url: string) => 
       reported.add(url)
       // Omit the query, which may contain a token.
       const { origin, pathname } = new URL(url)
-      notice(`LinkFailed: no signaling server at ${origin}${pathname}: ${dialFailure(error)}`)
+      notice(`no signaling server at ${origin}${pathname}: ${dialFailure(error)}`)
     })
     return socket
   }

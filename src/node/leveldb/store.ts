@@ -82,8 +82,8 @@ export class LevelStore {
     maxOpenFiles = 1000,
     check: (directory: string) => Promise<void> = checkWriteAheadLogs,
   ): Promise<LevelStore> {
-    const refused = (error: unknown): KeeperError =>
-      storageFailed(`the directory ${directory} cannot be opened: ${reasonOf(error)}`, error)
+    const refused = (error: unknown, remedy = ''): KeeperError =>
+      storageFailed(`the directory ${directory} cannot be opened: ${reasonOf(error)}${remedy}`, error)
     let real: string
     try {
       await mkdir(directory, { recursive: true })
@@ -109,7 +109,8 @@ export class LevelStore {
       await db.open()
     } catch (error) {
       openHere.delete(real)
-      throw refused(error)
+      const isLocked = (error as { readonly cause?: { readonly code?: string } }).cause?.code === 'LEVEL_LOCKED'
+      throw refused(error, isLocked ? '. Another process uses it: stop that one, or choose another directory' : '')
     }
     return new LevelStore(real, db)
   }

@@ -1,4 +1,4 @@
-// The transaction log (`TxnLog`) of a gateway, an always-on replica in Node, stored in LevelDB. To
+// The transaction log (`TxnLog`) of a replica in Node, stored in LevelDB. To
 // write to a log, a replica first *claims* it. Each claim raises the log's *incarnation* number,
 // which fences off earlier writers. `store.inTurn` runs its callbacks one at a time.
 import { readdir, stat } from 'node:fs/promises'
@@ -26,6 +26,11 @@ export interface NewIdentity {
   readonly entries: readonly Entry[]
 }
 
+export interface OpenLog {
+  readonly log: TxnLog
+  readonly recovered: Recovered
+}
+
 export interface LevelLogOptions {
   /**
    * Called if the directory is empty. Returns the ids of the new replica and its ensemble. If the
@@ -44,10 +49,7 @@ export interface LevelLogOptions {
  * Opens the log in a directory. If the directory is empty, it first creates the log of a new
  * replica. Other processes cannot open the directory until the log is closed.
  */
-export async function openLevelLog(
-  directory: string,
-  options: LevelLogOptions,
-): Promise<{ readonly log: TxnLog; readonly recovered: Recovered }> {
+export async function openLevelLog(directory: string, options: LevelLogOptions): Promise<OpenLog> {
   const store = await LevelStore.open(directory)
   try {
     if (!(await holdsReplica(store))) {
@@ -55,14 +57,8 @@ export async function openLevelLog(
       await createLog(store, { ensemble, replica }, entries, options.secretTag)
     } else if (options.secretTag !== undefined && !(await knowsSecret(store, options.secretTag)))
       throw new KeeperError('WrongSecret', `The log in ${directory} is of an ensemble with another secret.`)
-    // The callback throws UpdateNeeded if the log has a newer format than this version knows.
-    const { log, recovered } = await claimLevelLog(store, (kept) => demandReadable(kept, HIGHEST_FORMAT))
-    // `copied` tells the caller that the log may be stale, as after a restore from a backup.
-    const copied = (await wasCopied(store)) ? { copied: true } : {}
-    return {
-      recovered: { ...recovered, ...copied },
-      log: { ...log, close: () => log.close().finally(() => store.close()) },
-    }
+    const { log, recovered } = await claimReadableLog(store)
+    return { recovered, log: { ...log, close: () => log.close().finally(() => store.close()) } }
   } catch (error) {
     await store.close()
     throw error
@@ -70,14 +66,20 @@ export async function openLevelLog(
 }
 
 /**
+ * Claims a store's log for a replica. Rejects with UpdateNeeded if the log has a newer format than
+ * this version knows. `recovered.copied` means that it may be stale, as after a restore.
+ */
+export async function claimReadableLog(store: LevelStore): Promise<OpenLog> {
+  const { log, recovered } = await claimLevelLog(store, (kept) => demandReadable(kept, HIGHEST_FORMAT))
+  return { log, recovered: (await wasCopied(store)) ? { ...recovered, copied: true } : recovered }
+}
+
+/**
  * Makes the caller the only writer of an open store's log: logs from earlier claims can no longer
  * write. `demand` sees the stored log, and throws to refuse it. Closing the log leaves the store
  * open.
  */
-export const claimLevelLog = (
-  store: LevelStore,
-  demand: DemandReadable = () => undefined,
-): Promise<{ readonly log: TxnLog; readonly recovered: Recovered }> =>
+export const claimLevelLog = (store: LevelStore, demand: DemandReadable = () => undefined): Promise<OpenLog> =>
   store.inTurn(async () => {
     const { layout, recovered } = await claim(store, demand)
     return { log: levelTxnLog(store, recovered.incarnation, layout), recovered }

@@ -185,7 +185,10 @@ export class GuestRunner {
       this.#waiting.delete(tag)
       this.#running.set(tag, run)
       const answered = this.#answer(run)
-      this.#parts.keepAwake?.(answered.then(() => this.#channel.sent))
+      const sent = answered.then(() => this.#channel.sent)
+      this.#parts.keepAwake?.(sent)
+      // As on a member, the signal ends whatever the handler has left behind, such as its files.
+      void sent.then(() => run.abort.abort(new RunEndedError('LeaseLost', 'this attempt has ended')))
       void answered.then(() => {
         this.#running.delete(tag)
         // The run may have cached its job again after the member had dropped it.

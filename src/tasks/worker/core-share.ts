@@ -4,8 +4,12 @@ const PREFIX = 'tabkeeper:cores:'
 
 const platform = (): Partial<Pick<Navigator, 'hardwareConcurrency' | 'locks'>> => globalThis.navigator ?? {}
 
+/** Node 20 has no `navigator`. */
+const coresInNode = (): number | undefined =>
+  Reflect.get(globalThis, 'process')?.getBuiltinModule?.('os').availableParallelism()
+
 /** The number of this machine's cores; 1 if the platform does not report it. */
-export const machineCores = (): number => Math.min(platform().hardwareConcurrency || 1, SLOTS_MAX)
+export const machineCores = (): number => Math.min(platform().hardwareConcurrency || coresInNode() || 1, SLOTS_MAX)
 
 /**
  * Divides the machine's cores evenly among the task workers of this browser and origin that call

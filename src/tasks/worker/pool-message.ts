@@ -130,9 +130,17 @@ export interface PoolFailure {
   readonly isFinal?: boolean
 }
 
+/**
+ * The name of the global under which a child process in Node has its PoolScope. A global
+ * `postMessage` would make libraries mistake that process for a Web Worker.
+ */
+export const PROCESS_SCOPE = 'tabkeeper:scope'
+
 /** The parts of a Web Worker's global scope that are used. */
 export interface PoolScope {
   postMessage(message: FromPool): void
+  /** Resolves when all messages have left. Omitted if `postMessage` sends them immediately. */
+  flushMessages?(): Promise<void>
   close(): void
   readonly performance: { now(): number }
   setTimeout(act: () => void, ms: number): unknown

@@ -15,9 +15,22 @@ import { breaksWorker, GivenBackError, RunnerLostError, UnfitError } from './unf
 /**
  * A module that calls {@link serveTasks}, so that its handlers run in Web Workers. Pass either the
  * module's URL, or a function that starts a new `Worker` with it, which lets bundlers find the
- * module.
+ * module. In Node, pass the result of `processes` from `tabkeeper/node`.
  */
-export type HandlerModule = URL | (() => Worker)
+export type HandlerModule = URL | (() => HandlerWorker)
+
+/** The part of a Web Worker that a queue uses. In Node, a child process provides it. */
+export interface HandlerWorker extends Pick<EventTarget, 'addEventListener'> {
+  /** Sends a message to the module. */
+  postMessage(message: unknown): void
+  /** Stops the module immediately. */
+  terminate(): void
+  /**
+   * Announces a run. Its signal aborts at the latest when its outcome has been stored.
+   * @internal
+   */
+  beginRun?(signal: AbortSignal): void
+}
 
 /**
  * Milliseconds that a handler has to end after its signal has aborted. Then its Web Worker is
@@ -60,7 +73,7 @@ export const failed = (why: string): KeeperError =>
  * UnfitError requeues it for other workers only.
  */
 export class PoolWorker {
-  readonly #worker: Worker
+  readonly #worker: HandlerWorker
   readonly #clock: Clock
   readonly #terminate: () => void
   /**
@@ -92,7 +105,9 @@ export class PoolWorker {
   idleSince = 0
 
   constructor(module: HandlerModule, clock: Clock, loadTimeout: number) {
-    const worker = module instanceof URL ? new Worker(module, { type: 'module' }) : module()
+    if (module instanceof URL && typeof Worker === 'undefined')
+      throw new KeeperError('Unsupported', 'There are no Web Workers here: pass processes(url) from tabkeeper/node.')
+    const worker: HandlerWorker = module instanceof URL ? new Worker(module, { type: 'module' }) : module()
     this.#worker = worker
     this.#clock = clock
     this.#terminate = worker.terminate.bind(worker)
@@ -123,8 +138,8 @@ export class PoolWorker {
       }
     })
     this.names.catch(swallow())
-    worker.addEventListener('message', ({ data }) => {
-      const message = data as FromPool
+    worker.addEventListener('message', (event) => {
+      const message = (event as MessageEvent<FromPool>).data
       if (message.kind === 'done') restorePaths(message.paths)
       if (message.kind !== 'closes') return this.#onMessage(message)
       // Wait briefly, because the handler that closed the Web Worker may still send its result.
@@ -134,7 +149,7 @@ export class PoolWorker {
     worker.addEventListener('messageerror', () => this.end(failed('sent a message that this page cannot read')))
     worker.addEventListener('error', (event) => {
       event.preventDefault()
-      const error = failed(`failed: ${event.message ?? 'its module could not be loaded'}`)
+      const error = failed(`failed: ${(event as ErrorEvent).message ?? 'its module could not be loaded'}`)
       // After the first run, code left behind by an earlier run may be the cause. Then the current
       // task is requeued instead of failed.
       this.end(this.runs > 1 ? new RunnerLostError(error.message) : error)
@@ -199,6 +214,7 @@ export class PoolWorker {
     if (this.isDead) throw new GivenBackError()
     const job = this.#jobOf(call.job, context, items)
     this.runs++
+    this.#worker.beginRun?.(signal)
     const setupEnds = new Map<number, () => void>()
     // `hasNext` is true if another item has begun after these. The first of them is already counted.
     const takeResults = (results: readonly ItemOutput[], hasNext: boolean): void => {

@@ -1,4 +1,5 @@
 import { swallow } from '../../base/debug.ts'
+import { KeeperError } from '../../base/errors.ts'
 import { PendingCalls } from '../../base/pending-calls.ts'
 import type { Op } from '../../client/api.ts'
 import type { Clock } from '../../client/clock.ts'
@@ -18,6 +19,7 @@ import {
   LOG_LINE,
   type PoolFailure,
   type PoolScope,
+  PROCESS_SCOPE,
   PROGRESS_DROPPED,
   type ToPool,
 } from './pool-message.ts'
@@ -62,22 +64,25 @@ function checkForGuest(result: ItemOutput, also: Op[]): void {
 
 /**
  * Registers task handlers inside a module Web Worker. Call it once, in the module that the page
- * passes to `queue.worker`. The handlers are written like those that run in a page.
+ * passes to `queue.worker`. The handlers are written like those that run in a page. In Node, the
+ * same module runs in child processes: see `processes` in `tabkeeper/node`.
  *
  * Each Web Worker runs one task at a time. If a handler does not end within 250 ms after its signal
  * aborts, the Web Worker is terminated.
  *
  * @param handlers - The handler functions, by task name.
  * @throws `KeeperError` with `BadArguments` if a handler is not a function or a task name is
- * invalid.
+ * invalid, and `Unsupported` in a Node process that `processes` has not started.
  */
 export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<NoInfer<M>>): void {
-  serveTasksIn(globalThis as unknown as PoolScope, handlers)
+  serveTasksIn(Reflect.get(globalThis, PROCESS_SCOPE) ?? globalThis, handlers)
 }
 
 /** Implements `serveTasks` for the given global scope. */
 export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
   const byName = handlersOf(handlers)
+  if (scope.postMessage === undefined)
+    throw new KeeperError('Unsupported', 'In Node, run this module with `tabkeeper work` or processes(url).')
   let abort = new AbortController()
   const clock: Clock = {
     now: () => scope.performance.now(),
@@ -125,7 +130,12 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
     // The results of a batch that the page does not have yet.
     const results: ItemOutput[] = []
     const sink: ItemSink = {
-      next: () => void (job?.items?.isTimed && post({ kind: 'items', results: results.splice(0) })),
+      next: () => {
+        if (!job?.items?.isTimed) return undefined
+        post({ kind: 'items', results: results.splice(0) })
+        // The results must leave first, because the next item may block this thread.
+        return scope.flushMessages?.()
+      },
       add: (result) => {
         if (job?.items?.isAtGuest) checkForGuest(result, also)
         return results.push(result) > 0

@@ -26,7 +26,14 @@ async function join(name: string, id: number, url: string) {
   const recovered = { ensemble: 'a'.repeat(32) as EnsembleId, replica: id as ReplicaId, incarnation: 1 }
   const about = { recovered, browser: `node-${id}`, files: null, serverLog: { api: new FakeReplica() } }
   const member = new InProcessMember(
-    { setup, ...about, saidGoodbye: () => undefined, openConnection: null, iceServers: [], notice },
+    {
+      setup,
+      ...about,
+      saidGoodbye: () => undefined,
+      openConnection: null,
+      iceServers: [],
+      notice: ({ code, message }) => notice(`${code}: ${message}`),
+    },
     replica as unknown as RunningReplica,
   )
   await member.join()

@@ -42,7 +42,16 @@ async function join(id: number, ensemble = OURS, connect = openConnection) {
   const recovered = { ensemble, replica: id as ReplicaId, incarnation: 1 }
   const serverLog = { api: new FakeReplica() }
   const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, serverLog }
-  const member = new InProcessMember({ setup, ...about, openConnection: connect, iceServers: [], notice }, replica)
+  const member = new InProcessMember(
+    {
+      setup,
+      ...about,
+      openConnection: connect,
+      iceServers: [],
+      notice: ({ code, message }) => notice(`${code}: ${message}`),
+    },
+    replica,
+  )
   members.push(member)
   await member.join()
   return { member, notices, setup, reached, replica }

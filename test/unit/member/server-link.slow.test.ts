@@ -46,7 +46,10 @@ async function join(id: number, openConnection: OpenConnection | null = null) {
   const serverLog = { api: new FakeReplica() }
   const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, serverLog }
   const notice = (message: string): void => void notices.push(message)
-  const member = new InProcessMember({ setup, ...about, openConnection, iceServers: [], notice }, replica)
+  const member = new InProcessMember(
+    { setup, ...about, openConnection, iceServers: [], notice: ({ code, message }) => notice(`${code}: ${message}`) },
+    replica,
+  )
   members.push(member)
   await member.join()
   return { member, notices, links }

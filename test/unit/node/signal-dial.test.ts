@@ -22,7 +22,7 @@ test('the reason why a signaling server cannot be reached is reported once until
   for (const url of [`${at}/signal?token=no`, `${at}/signal?token=no`, `${at}/other?token=yes`])
     await dial(connect, url)
   expect(reported).toEqual([expect.stringContaining(`${at}/signal: `), expect.stringContaining(`${at}/other: `)])
-  expect(reported[0]).toMatch(/^LinkFailed: .*401/)
+  expect(reported[0]).toMatch(/^no signaling server .*401/)
   expect(reported[1]).toMatch(/404/)
   expect(reported.join()).not.toContain('token')
 

@@ -29,6 +29,7 @@ testOptions<null>(
       {
         ensemble: 'text',
         server: 'text',
+        host: 'object',
         role: 'choice',
         device: 'text',
         sessionTimeout: 'number',
@@ -81,6 +82,7 @@ testOptions<null>(
     WorkForOptions: about<WorkForOptions, null>(
       {
         slots: 'number',
+        host: 'object',
         keepAwake: 'flag',
         device: 'text',
         signaling: 'list',

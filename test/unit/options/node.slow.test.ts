@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll } from 'vitest'
 import { type EnsembleOptions, Gateway, type GatewayOptions } from '../../../src/node/gateway/gateway.ts'
+import { type NodeHostOptions, nodeHost } from '../../../src/node/host/node-host.ts'
 import { type ConnectOptions, connectTcp } from '../../../src/node/net/tcp-pipe.ts'
+import { type ProcessOptions, processes } from '../../../src/node/processes/processes.ts'
 import { type ProxyOptions, WebSocketProxy } from '../../../src/node/proxy/proxy.ts'
 import type { SignalOptions } from '../../../src/node/signal/options.ts'
 import { attachSignal, SignalServer } from '../../../src/node/signal/server.ts'
@@ -29,6 +31,15 @@ const data = (): string => join(directory, String(directories++))
 
 testOptions<null>(
   {
+    NodeHostOptions: about<NodeHostOptions, null>(
+      { data: 'text', alwaysOn: 'flag', webRtc: 'flag' },
+      { nodeHost: (options) => nodeHost(options) },
+      { needed: { data: 'never-opened' } },
+    ),
+    ProcessOptions: about<ProcessOptions, null>(
+      { execArgv: 'list' },
+      { processes: async (options) => processes(new URL(import.meta.url), options) },
+    ),
     GatewayOptions: about<GatewayOptions, null>(
       {
         data: 'text',

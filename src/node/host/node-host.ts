@@ -1,0 +1,97 @@
+import { resolve } from 'node:path'
+import { KeeperError } from '../../base/errors.ts'
+import { refuse } from '../../client/arguments.ts'
+import { checkOptions, type WrongNames, warn } from '../../client/known-options.ts'
+import type { Host, KeeperHost } from '../../keeper/host.ts'
+import { isSignaling, warnOfUnused } from '../../keeper/options.ts'
+import { nativeConnectionsBy } from '../../member/links/native-connection.ts'
+import { keeperClock } from '../gateway/node-platform.ts'
+import { signalDial } from '../gateway/signal-dial.ts'
+import { demandUsable, loadWebRtc } from '../net/web-rtc.ts'
+import { MemberBackend } from './member-backend.ts'
+import { refuseInNode } from './refusals.ts'
+import { ZooKeeperBackend } from './zookeeper-backend.ts'
+
+/** The options of {@link nodeHost}. */
+export interface NodeHostOptions {
+  /**
+   * The folder for the log and the files of one ensemble. It is created if it does not exist, and
+   * only one keeper can have it open. A guest and a client of ZooKeeper servers need none.
+   */
+  readonly data?: string
+  /**
+   * Makes this process the first choice for the second copy of each file, so that devices which are
+   * never on together can exchange files. It does not affect who votes.
+   *
+   * @defaultValue false
+   */
+  readonly alwaysOn?: boolean
+  /**
+   * Whether to connect directly to other devices if the package `node-datachannel` is installed.
+   * Without WebRTC, the signaling server relays the links, encrypted.
+   *
+   * @defaultValue true
+   */
+  readonly webRtc?: boolean
+}
+
+const HOST: WrongNames<NodeHostOptions> = {
+  data: 'dir directory dataDir folder path',
+  alwaysOn: 'lasting gateway',
+  webRtc: 'direct rtc',
+}
+
+/**
+ * Creates the option `host`, with which `Keeper.open`, `Keeper.join` and `workFor` run in Node. The
+ * process then is a device like a browser: it votes as a page does, and may be switched off. An
+ * open keeper keeps the process alive, and a closed one does not. The host itself needs no closing.
+ *
+ * @throws `KeeperError` with `BadArguments` if an option is invalid.
+ */
+export async function nodeHost(options: NodeHostOptions = {}): Promise<KeeperHost> {
+  const { data, alwaysOn = false, webRtc: wantsWebRtc = true } = checkOptions(options, HOST)
+  if (data !== undefined && (typeof data !== 'string' || data === ''))
+    throw refuse('data', 'must be the path of a folder')
+  if (typeof alwaysOn !== 'boolean') throw refuse('alwaysOn', 'must be true or false')
+  if (typeof wantsWebRtc !== 'boolean') throw refuse('webRtc', 'must be true or false')
+  if (alwaysOn && data === undefined) throw refuse('alwaysOn', 'needs `data`, the folder for the files')
+  const folder = data === undefined ? null : resolve(data)
+  const webRtc = wantsWebRtc ? await loadWebRtc((message, isMissing) => isMissing || warn(message)) : null
+  const openConnection = webRtc && nativeConnectionsBy(webRtc)
+  const host: Host = {
+    runtime: 'node',
+    clock: keeperClock,
+    // A guest reports an unreachable server by itself.
+    openSocket: signalDial(() => undefined),
+    openConnection,
+    refuse: refuseInNode,
+    check(given) {
+      if (given.role === 'client' && given.server === undefined) {
+        const message =
+          "A Node process cannot be a thin client. Use a member's or a guest's link, or a gateway as `server`."
+        throw new KeeperError('Unsupported', message, { path: 'role' })
+      }
+      if (given.iceTransportPolicy === 'relay' && webRtc !== null) {
+        const message =
+          "Node has no iceTransportPolicy 'relay'. To hide its addresses, use nodeHost({ webRtc: false })."
+        throw new KeeperError('Unsupported', message, { path: 'iceTransportPolicy' })
+      }
+      if (isSignaling(given.signaling) && webRtc === null)
+        throw new KeeperError('Unsupported', 'A custom Signaling needs WebRTC: npm install node-datachannel', {
+          path: 'signaling',
+        })
+      demandUsable(webRtc, given.iceServers)
+      warnOfUnused(given, ['worker', 'persist', 'handoverAfterHidden'], 'it is for pages')
+    },
+    async start(given, listener) {
+      if (given.server !== undefined) {
+        warnOfUnused(options, ['data', 'alwaysOn'], 'a client of `server` stores nothing')
+        return new ZooKeeperBackend(given.ensemble, given.server)
+      }
+      if (folder === null)
+        throw refuse('data', "is missing: a member needs a folder, as in nodeHost({ data: './data' })")
+      return MemberBackend.open({ options: given, listener, data: folder, alwaysOn, openConnection })
+    },
+  }
+  return host
+}

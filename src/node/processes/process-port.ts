@@ -1,0 +1,140 @@
+// Implements `postMessage` between a process and its child. Node's own serialization drops Blobs,
+// and gives typed arrays a buffer that also holds the rest of the message.
+import { openAsBlob } from 'node:fs'
+import { Deserializer, Serializer } from 'node:v8'
+import { isBlob, tagOf } from '../../tasks/values/binary.ts'
+import { newPathIn, type Place, writeBlob } from './temp-files.ts'
+
+/** The Blobs of a message travel in memory up to this many bytes in total, and the rest on disk. */
+const INLINE_BYTES_MAX = 8 * 1024 * 1024
+
+/** Stands for a Blob or a File within a message. */
+interface BlobNote extends Pick<File, 'type' | 'lastModified'> {
+  readonly name: string | undefined
+  readonly path: string
+}
+
+interface Envelope {
+  /** The serialized message and its BlobNotes. The name sets it apart from what libraries send. */
+  readonly tabkeeper: Uint8Array
+  /** The content for each BlobNote, or null if it is at the note's path. */
+  readonly contents: readonly (Uint8Array | null)[]
+}
+
+interface PortParts<In> {
+  send(envelope: Envelope, sent: () => void): void
+  received(message: In): void
+  /** Called if a Blob cannot be read or written. Its message is lost. */
+  failed(error: unknown): void
+}
+
+/** One end of the connection. Messages keep their order. */
+export class ProcessPort<In, Out> {
+  /** The place of each Blob that has arrived. */
+  readonly places = new WeakMap<Blob, Place>()
+  readonly #parts: PortParts<In>
+  /** The last message that waits for Blobs to be read. Null if none does. */
+  #queued: Promise<void> | null = null
+  #written: Promise<void> = Promise.resolve()
+  /** Resolves when all messages that have arrived so far are delivered. */
+  delivered: Promise<void> = Promise.resolve()
+
+  constructor(parts: PortParts<In>) {
+    this.#parts = parts
+  }
+
+  /**
+   * Sends a message, synchronously if no Blobs must be read first, because the caller may then
+   * block the thread. `folderOf` returns the folder for a Blob's temporary file.
+   */
+  post(message: Out, folderOf: (blob: Blob) => string): void {
+    const blobs = new Map<BlobNote, Blob>()
+    const value = replaceIn(message, (one) => {
+      if (!isBlob(one)) return undefined
+      const { name, type, lastModified } = one as File
+      const note = { name, type, lastModified, path: newPathIn(folderOf(one)) }
+      blobs.set(note, one)
+      return note
+    })
+    const serializer = new Serializer()
+    serializer.writeHeader()
+    serializer.writeValue([value, [...blobs.keys()]])
+    const tabkeeper = serializer.releaseBuffer()
+    const send = (contents: Envelope['contents']): void => {
+      this.#written = new Promise((resolve) => this.#parts.send({ tabkeeper, contents }, () => resolve()))
+    }
+    if (blobs.size === 0 && this.#queued === null) return send([])
+    const queued = Promise.resolve(this.#queued)
+      .then(async () => send(await contentsOf(blobs)))
+      .catch(this.#parts.failed)
+      .then(() => {
+        if (this.#queued === queued) this.#queued = null
+      })
+    this.#queued = queued
+  }
+
+  /** Resolves when all messages have left this process. */
+  async flush(): Promise<void> {
+    await this.#queued
+    await this.#written
+  }
+
+  /** Handles the event `message` of the process. */
+  readonly take = (envelope: Envelope | null): void => {
+    if (envelope?.tabkeeper === undefined) return
+    this.delivered = this.delivered
+      .then(async () => this.#parts.received(await this.#open(envelope)))
+      .catch(this.#parts.failed)
+  }
+
+  async #open({ tabkeeper, contents }: Envelope): Promise<In> {
+    const deserializer = new Deserializer(tabkeeper)
+    deserializer.readHeader()
+    const [value, notes]: [In, BlobNote[]] = deserializer.readValue()
+    const blobs = new Map<object, Blob>()
+    for (const [at, note] of notes.entries()) {
+      const parts = [(contents[at] as Uint8Array<ArrayBuffer> | null) ?? (await openAsBlob(note.path))]
+      const blob = note.name === undefined ? new Blob(parts, note) : new File(parts, note.name, note)
+      this.places.set(blob, { path: note.path, written: contents[at] === null ? Promise.resolve() : null })
+      blobs.set(note, blob)
+    }
+    return blobs.size === 0 ? value : (replaceIn(value, (one) => blobs.get(one)) as In)
+  }
+}
+
+async function contentsOf(blobs: ReadonlyMap<BlobNote, Blob>): Promise<Envelope['contents']> {
+  const contents: (Uint8Array | null)[] = []
+  let room = INLINE_BYTES_MAX
+  for (const [{ path }, blob] of blobs) {
+    const fits = blob.size <= room
+    if (fits) room -= blob.size
+    else await writeBlob(blob, path)
+    contents.push(fits ? new Uint8Array(await blob.arrayBuffer()) : null)
+  }
+  return contents
+}
+
+/**
+ * Copies a value, and replaces each object for which `replace` returns another. Cycles and shared
+ * references are preserved.
+ */
+export function replaceIn(root: unknown, replace: (one: object) => object | undefined): unknown {
+  const copies = new Map<object, object>()
+  const copyOf = (value: unknown): unknown => {
+    if (typeof value !== 'object' || value === null) return value
+    const keep = <T extends object>(copy: T): T => {
+      copies.set(value, copy)
+      return copy
+    }
+    const known = copies.get(value) ?? replace(value)
+    if (known !== undefined) return keep(known)
+    if (value instanceof Map)
+      return [...value].reduce((map, [key, one]) => map.set(copyOf(key), copyOf(one)), keep(new Map()))
+    if (value instanceof Set) return [...value].reduce((set, one) => set.add(copyOf(one)), keep(new Set()))
+    if (!Array.isArray(value) && tagOf(value) !== 'Object') return value
+    const copy = keep(Array.isArray(value) ? value.slice() : { ...value })
+    for (const [key, one] of Object.entries(value)) Reflect.set(copy, key, copyOf(one))
+    return copy
+  }
+  return copyOf(root)
+}

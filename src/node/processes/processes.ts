@@ -1,0 +1,152 @@
+import { type ChildProcess, fork } from 'node:child_process'
+import { swallow } from '../../base/debug.ts'
+import { refuse } from '../../client/arguments.ts'
+import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import type { FromPool, ToPool } from '../../tasks/worker/pool-message.ts'
+import type { HandlerWorker } from '../../tasks/worker/pool-worker.ts'
+import { ProcessPort, replaceIn } from './process-port.ts'
+import { deleteLater, folderOfRun, newPathIn, tempRoot } from './temp-files.ts'
+
+/** The options of {@link processes}. */
+export interface ProcessOptions {
+  /**
+   * Node's own arguments for each child, such as `['--max-old-space-size=512']`.
+   *
+   * @defaultValue those of this process that load code, such as `--import tsx`
+   */
+  readonly execArgv?: readonly string[]
+}
+
+const PROCESSES: WrongNames<ProcessOptions> = { execArgv: 'args argv nodeOptions' }
+/** Other arguments, such as `--eval`, `--inspect` and `--watch`, would break a child. */
+const LOADS_CODE =
+  /^(-r|-C|--(import|require|loader|conditions|enable-source-maps|experimental-(loader|\w+-types)))(=|$)/
+const HAS_PROCESS_GROUPS = process.platform !== 'win32'
+
+export interface ToChild {
+  readonly message: ToPool
+  readonly runFolder: string
+}
+export type FromChild = FromPool | { readonly kind: 'crashed'; readonly reason: string } | { readonly kind: 'imported' }
+
+/**
+ * Runs a module that calls `serveTasks` in child processes, one for each busy slot. Pass the result
+ * to `queue.worker` or `workFor`, as in `processes(new URL('./handlers.js', import.meta.url))`.
+ *
+ * A child is treated like a Web Worker. It is killed if its handler does not end within 250 ms
+ * after a timeout or a cancellation, and replaced if it crashes. It never outlives this process.
+ * The programs that it has started end with it.
+ *
+ * @throws `KeeperError` with `BadArguments`. If the module cannot be loaded, `queue.worker` rejects
+ * with `WorkerFailed`.
+ */
+export function processes(module: URL, options: ProcessOptions = {}): () => HandlerWorker {
+  if (!(module instanceof URL) || module.protocol !== 'file:')
+    throw refuse('module', "must be a file's URL, such as new URL('./handlers.js', import.meta.url)")
+  const { execArgv = inheritedArguments() } = checkOptions(options, PROCESSES)
+  if (!Array.isArray(execArgv) || ![...execArgv].every((one) => typeof one === 'string'))
+    throw refuse('execArgv', 'must be a list of strings')
+  return () => new HandlerProcess(module, execArgv)
+}
+
+const inheritedArguments = (): readonly string[] =>
+  process.execArgv.filter((one, at, all) => LOADS_CODE.test(one.startsWith('-') ? one : (all[at - 1] ?? '')))
+
+/**
+ * A child process with the interface of a Web Worker. It also emits `imported` when the module's
+ * top-level code has run.
+ */
+export class HandlerProcess extends EventTarget implements HandlerWorker {
+  readonly #child: ChildProcess
+  readonly #port: ProcessPort<FromChild, ToChild>
+  #runFolder = tempRoot()
+  /** The folders for the files in the `shared` value of each job that the child knows. */
+  readonly #jobFolders = new Map<string, string>()
+  #isKilled = false
+  #isOver = false
+
+  constructor(module: URL, execArgv = inheritedArguments()) {
+    super()
+    // The link holds the secret, and programs often log their environment.
+    const { TABKEEPER_LINK: _, ...env } = process.env
+    const child = fork(new URL('./child.ts', import.meta.url), [module.href, tempRoot()], {
+      env,
+      execArgv: [...execArgv],
+      serialization: 'advanced',
+      // The child leads a process group, so that one signal also ends the programs that it starts.
+      detached: HAS_PROCESS_GROUPS,
+      // The last pipe is for the child's watchdog.
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc', 'pipe'],
+    })
+    this.#child = child
+    this.#port = new ProcessPort({
+      // If the child is gone, `exit` reports that.
+      send: (envelope, sent) => child.send(envelope, sent),
+      received: (message) => this.#received(message),
+      failed: (error) => this.#fail(`a file cannot be passed on: ${String(error)}`),
+    })
+    child.on('message', this.#port.take)
+    child.on('error', (error) => this.#fail(`its process cannot start: ${error.message}`))
+    child.on('exit', (code, signal) => {
+      this.#kill()
+      child.stdio[4]?.destroy()
+      const why = signal === null ? `its process exited with code ${code}` : `its process was ended by ${signal}`
+      void this.#port.delivered.then(() => this.#fail(why))
+    })
+  }
+
+  beginRun(signal: AbortSignal): void {
+    this.#runFolder = folderOfRun(signal)
+  }
+
+  postMessage(message: ToPool): void {
+    if (this.#isOver) return
+    if (message.kind === 'forget') this.#forget(message.job)
+    const runFolder = this.#runFolder
+    const folders = new Map<object, string>()
+    if (message.kind === 'run' && message.job?.shared !== undefined) {
+      const folder = newPathIn(tempRoot())
+      this.#jobFolders.set(message.job.key, folder)
+      replaceIn(message.job.shared, (one) => void folders.set(one, folder))
+    }
+    this.#port.post({ message, runFolder }, (blob) => folders.get(blob) ?? runFolder)
+  }
+
+  terminate(): void {
+    this.#isOver = true
+    this.#kill()
+    for (const job of this.#jobFolders.keys()) this.#forget(job)
+  }
+
+  #received(message: FromChild): void {
+    if (this.#isOver) return
+    if (message.kind === 'crashed') this.#fail(message.reason)
+    else if (message.kind === 'imported') this.dispatchEvent(new Event('imported'))
+    else this.dispatchEvent(Object.assign(new Event('message'), { data: message }))
+  }
+
+  #forget(job: string): void {
+    const folder = this.#jobFolders.get(job)
+    this.#jobFolders.delete(job)
+    if (folder !== undefined) deleteLater(folder)
+  }
+
+  /** Emits `error`, upon which the owner calls `terminate`. */
+  #fail(message: string): void {
+    if (!this.#isOver) this.dispatchEvent(Object.assign(new Event('error'), { message }))
+  }
+
+  /** Sends the signal only once, because the system may reuse the id afterwards. */
+  #kill(): void {
+    const { pid } = this.#child
+    if (this.#isKilled || pid === undefined) return
+    this.#isKilled = true
+    try {
+      if (HAS_PROCESS_GROUPS) process.kill(-pid, 'SIGKILL')
+      else this.#child.kill('SIGKILL')
+    } catch (error) {
+      // The group is empty already.
+      swallow()(error)
+    }
+  }
+}

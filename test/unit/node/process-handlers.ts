@@ -1,0 +1,29 @@
+// The handlers that the tests run in child processes.
+import { execFileSync, spawn } from 'node:child_process'
+import { openAsBlob, readFileSync, writeFileSync } from 'node:fs'
+import { pathOf, tempPath } from '../../../src/node/processes/temp-files.ts'
+import { serveTasks } from '../../../src/tasks/worker/serve-tasks.ts'
+
+const block = (): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
+
+serveTasks({
+  echo: (value) => value,
+  link: () => process.env['TABKEEPER_LINK'] ?? 'none',
+  bufferBytes: (view) => (view as Uint8Array).buffer.byteLength,
+  async copy(file, context) {
+    const input = await pathOf(file as Blob, context)
+    const output = tempPath(context, '.bin')
+    execFileSync('cp', [input, output])
+    return { paths: [input, output], name: (file as File).name, copy: await openAsBlob(output) }
+  },
+  lookUp: async (at, context) =>
+    new Blob([String(readFileSync(await pathOf(context.shared as Blob, context))[Number(at)])]),
+  /** Starts a program, writes both ids and a temporary path into the file `report`, and blocks. */
+  hang(report, context) {
+    writeFileSync(String(report), JSON.stringify([tempPath(context), process.pid, spawn('sleep', ['300']).pid]))
+    block()
+  },
+  hangAt30: (n) => (n === 30 ? block() : new Blob([String(n)])),
+  crashFirst: (_, { attempt }) => (attempt === 1 ? process.kill(process.pid, 'SIGKILL') : attempt),
+  exit: () => process.exit(7),
+})
