@@ -99,7 +99,7 @@ export type {
 } from './tasks/job-types.ts'
 export type { Labels } from './tasks/names.ts'
 export type { Batch, BatchProgress } from './tasks/queue/batch.ts'
-export type { DeadLetter } from './tasks/queue/queue-admin.ts'
+export type { DeadLetter, PauseOptions } from './tasks/queue/queue-admin.ts'
 export type { QueueEventFor, QueueEventTarget } from './tasks/queue/queue-event-target.ts'
 export type { QueueEvent } from './tasks/queue/queue-events.ts'
 export type { ScheduleInfo } from './tasks/queue/schedules.ts'
@@ -135,6 +135,7 @@ export type {
   TaskHandle,
   TaskItem,
   TaskMap,
+  TaskReasonCode,
   TaskReport,
   TaskState,
   TaskType,

@@ -25,7 +25,9 @@ export function closedLater<T extends { close(): Promise<void> }>(thing: T): T {
 
 /** Starts a signaling server that stores logs, and returns the options of a group that uses it. */
 export async function group(): Promise<{ signaling: string[]; secret: Uint8Array }> {
-  const server = closedLater(await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, keep: folder(), firstStart: true }))
+  const server = closedLater(
+    await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, keep: folder(), firstStart: true }),
+  )
   return { signaling: [`ws://127.0.0.1:${server.address.port}`], secret: new Uint8Array(32).fill(7) }
 }
 
