@@ -383,6 +383,22 @@ export interface KeeperOpenOptions {
    */
   readonly onProgress?: (progress: KeeperEvents['progress']) => void
   /**
+   * If true, and this browser has the ensemble's data, opening does not wait for a session. The
+   * keeper then starts in the state `connecting`, and connects when there is a quorum. Without a
+   * session:
+   *
+   * - Reads, watches, lists, reports and hooks use this browser's committed data, which may be
+   *   stale. They never go back to an older state, and catch up when the keeper connects.
+   * - Writes, and reads of protected nodes, wait up to `sessionTimeout`, and then reject with
+   *   `SessionExpired`. A rejected write is never sent later.
+   *
+   * Use {@link Keeper.connected} before you start a task worker or take a lock. A client has no
+   * data, so there the option only causes a warning.
+   *
+   * @defaultValue false
+   */
+  readonly offline?: boolean
+  /**
    * Called with read-only access to this browser's own data, in two cases:
    *
    * - `open` still has no session 3 s after the page's replica started, for example because the

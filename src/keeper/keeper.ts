@@ -309,6 +309,19 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     this.#parts.sessions.onState(listener, options)
   }
   /**
+   * Resolves when the state is `connected`, immediately if it already is. It waits across lost
+   * sessions.
+   *
+   * @throws `KeeperError` with `Aborted`, or with the error that has ended the keeper.
+   */
+  async connected(options: CallOptions = {}): Promise<void> {
+    return this.#parts.sessions.connected(options)
+  }
+  /** True if the option `offline` is in effect, so that this keeper reads without a session. */
+  get readsOffline(): boolean {
+    return this.#parts.context.readsOffline === true
+  }
+  /**
    * Creates a node, and resolves when a quorum has it on disk. For a sequential node, `path` in the
    * result includes the sequence number.
    *

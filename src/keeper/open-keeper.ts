@@ -2,7 +2,7 @@
 // server), creates the sessions on top of it, and routes notices and events to the keeper.
 import { swallow } from '../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
-import { sessionToHex } from '../base/ids.ts'
+import { NO_SESSION, sessionToHex } from '../base/ids.ts'
 import { pageRelays } from '../base/page-relays.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import { Sessions } from '../client/sessions.ts'
@@ -16,8 +16,10 @@ import type { Start } from './joining/ensemble-finder.ts'
 import { joinEnsemble } from './joining/join-ensemble.ts'
 import { setUpSignaling } from './joining/page-signaling.ts'
 import { backgroundChunk, guestsChunk, loadChunk, QUEUE_EXTRAS } from './lazy.ts'
+import { startupChunk } from './lazy-startup.ts'
 import { loadAhead } from './load-ahead.ts'
 import { Notices, type TimedNotice } from './notices.ts'
+import type { OfflineOpening } from './offline-opening.ts'
 import type { CheckedOptions } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
 import { pageClock } from './page/clock.ts'
@@ -53,7 +55,7 @@ interface OpenedKeeper extends EventTarget {
 
 /**
  * Starts the backend, constructs the keeper with `make`, and resolves with it once it has a
- * session. Rejects as `Keeper.open` does.
+ * session or, with `offline`, data to read. Rejects as `Keeper.open` does.
  *
  * It also passes read-only *copies* of this browser's data to `onCopy`, in two cases:
  *
@@ -119,7 +121,8 @@ export async function openKeeper<K extends OpenedKeeper>(
   })
   try {
     await backend.join()
-    const parts = { ...partsOf(options, backend, notice, retired), notices: notices.told }
+    const offline = options.offline ? (await startupChunk()).offlineOpening(options, backend) : null
+    const parts = { ...partsOf(options, backend, notice, retired, offline), notices: notices.told }
     const { sessions } = parts
     client = () => sessions.client
     notices.client = client
@@ -138,10 +141,12 @@ export async function openKeeper<K extends OpenedKeeper>(
         .catch(swallow())
     })
     keeper = make(parts)
-    await sessions.connected({ signal })
+    const connected = sessions.connected({ signal })
+    await (offline === null ? connected : Promise.race([connected, offline.start(sessions, retired.signal)]))
+    await othersEnded
     const { sessionId, sessionTimeout } = sessions.client
     // Hold the session's Web Lock, by which other tabs detect a crash of this page.
-    await Promise.all([othersEnded, backend.holdSession(sessionToHex(sessionId), sessionTimeout)])
+    if (sessionId !== NO_SESSION) await backend.holdSession(sessionToHex(sessionId), sessionTimeout)
     retired.signal.throwIfAborted()
     // Do the same for each later session, and report slow reconnections.
     attendSessions(sessions, backend, options, notices.late)
@@ -175,6 +180,7 @@ function partsOf(
   backend: Backend,
   notice: TabListener['notice'],
   retired: AbortController,
+  offline: OfflineOpening | null,
 ): Omit<KeeperParts, 'notices'> {
   const { clock, files } = backend
   const sessions = new Sessions(connectorOf(backend), {
@@ -182,13 +188,15 @@ function partsOf(
     random: () => Math.random(),
     sessionTimeout: options.sessionTimeout,
     keptByHost: backend.keptByHost,
-    ...(backend.askOffline === undefined ? {} : { askOffline: backend.askOffline }),
+    ...(backend.askOffline === undefined ? {} : { askOffline: offline?.ask ?? backend.askOffline }),
+    watchesOffline: offline !== null,
   })
   const context: QueueContext = {
     get client() {
       return sessions.client
     },
     renewed: (signal) => sessions.connected(signal === undefined ? {} : { signal }),
+    readsOffline: offline !== null,
     clock,
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),

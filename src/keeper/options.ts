@@ -29,6 +29,8 @@ export type CheckedOptions = KeeperOpenOptions &
     readonly fork?: EnsembleId
     /** Use only this browser's stored data: neither create an ensemble nor search for one. */
     readonly heldHere?: boolean
+    /** Wait for a session even with `offline`. */
+    readonly needsSession?: boolean
     /** True if this browser has just generated the name, so that no other can have the ensemble. */
     readonly hasNewName?: boolean
     /** The client key from an invitation, which an invited client has instead of the secret. */
@@ -50,7 +52,8 @@ export const OPEN: WrongNames<KeeperOpenOptions & { readonly force?: true }> = {
   signal: 'abort abortSignal',
   onNotice: 'notice log',
   onProgress: 'progress',
-  onCopy: 'copy offline',
+  onCopy: 'copy',
+  offline: 'offlineFirst readOnly canBeReadOnly',
   signaling: 'signalingServers signalingUrls servers',
   secret: 'password key token',
   iceServers: 'ice stun turn',
@@ -91,7 +94,7 @@ export function checkOpenOptions(options: KeeperOpenOptions): CheckedOptions {
   if (voters !== 1 && voters !== 3 && voters !== 5) throw refuse('voters', 'must be 1, 3 or 5')
   if (create !== 'auto' && create !== 'always' && create !== 'never')
     throw refuse('create', "must be 'auto', 'always' or 'never'")
-  for (const name of ['persist', 'keepVote'] as const)
+  for (const name of ['persist', 'keepVote', 'offline'] as const)
     if (options[name] !== undefined && typeof options[name] !== 'boolean') throw refuse(name, 'must be a boolean')
   const { device } = options
   if (

@@ -36,6 +36,7 @@ testOptions<null>(
         voters: 'number',
         handoverAfterHidden: 'number',
         keepVote: 'flag',
+        offline: 'flag',
         create: 'choice',
         persist: 'flag',
         signal: 'signal',
