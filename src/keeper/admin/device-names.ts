@@ -97,7 +97,8 @@ export function keepName(name: string, keeper: Keeper): void {
     const { ensemble, ensembleId, replica, links } = await keeper.inspect()
     if (replica === named) return
     // `here` are the replicas that this browser stores. Any other peer is in another browser.
-    const here = await storedReplicas(ensemble, ensembleId as EnsembleId)
+    // A Node process stores only its own.
+    const here = 'indexedDB' in globalThis ? await storedReplicas(ensemble, ensembleId as EnsembleId) : []
     if (!links.some(({ peer, state }) => state === 'open' && !here.includes(peer))) return
     await writeName(name, replica, keeper)
     named = replica

@@ -35,7 +35,7 @@ export class ReportingProcess extends HandlerProcess {
     if (message.kind !== 'run') return
     const items = message.job?.items?.inputs.length ?? 1
     this.#run = { title: `${message.name} ${message.id}`, began: performance.now() }
-    say(`started ${this.#run.title}, attempt ${message.attempt}${items > 1 ? `, ${items} items` : ''}`)
+    say(`started ${this.#run.title}, attempt ${message.attempt + 1}${items > 1 ? `, ${items} items` : ''}`)
   }
 
   #ended(how: string, why: string | undefined): void {

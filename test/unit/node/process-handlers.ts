@@ -24,6 +24,6 @@ serveTasks({
     block()
   },
   hangAt30: (n) => (n === 30 ? block() : new Blob([String(n)])),
-  crashFirst: (_, { attempt }) => (attempt === 1 ? process.kill(process.pid, 'SIGKILL') : attempt),
+  crashFirst: (_, { attempt }) => (attempt === 0 ? process.kill(process.pid, 'SIGKILL') : attempt),
   exit: () => process.exit(7),
 })

@@ -81,5 +81,5 @@ test('a crash fails the attempt in a new child, and uses no retry in one that ha
   const { run } = await pool()
   await expect(run('exit', null, { retry: 0 })).rejects.toThrow(/exited with code 7/)
   await run('echo', 1)
-  expect(await run('crashFirst', null, { retry: 0 })).toBe(2)
+  expect(await run('crashFirst', null, { retry: 0 })).toBe(1)
 })
