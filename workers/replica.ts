@@ -90,6 +90,7 @@ const service = new Service({
       ...(linkKey === undefined ? { spareReplica: takeSpare } : { secretTag: linkKey && (await secretTag(linkKey)) }),
       ...(join === undefined ? {} : { ensemble: join }),
       known,
+      isLocal: linkKey === undefined,
       ...((fork || move) && { fork: firstLog, move }),
       onWaiting: () => tellPage({ waitsForTab: true }),
       onTurn: () => tellPage({ waitsForTab: false }),
@@ -111,7 +112,12 @@ const service = new Service({
   platform: workerPlatform,
   pipe: (port) => portPipe(typeof port === 'number' ? directPort(port) : port),
   locks: navigator.locks,
-  files: (context) => new ReplicaFiles(context, { ...browserFiles(context.ensemble, context.former), clock, random }),
+  files: (context) =>
+    new ReplicaFiles(context, {
+      ...browserFiles(context.ensemble, context.former, () => context.replica.reserve),
+      clock,
+      random,
+    }),
   exit: () => close(),
   leading: (replica) => dispatcher.start(replica),
   notLeading: () => dispatcher.stop(),

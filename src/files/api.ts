@@ -42,6 +42,8 @@ export interface StoreOptions extends KeepOptions {
   readonly isFirst?: boolean
   /** True for a file of an input. The files of results are stored before inputs that still wait. */
   readonly isInput?: boolean
+  /** The bytes that the file must leave free, for the results of earlier inputs. Default: 0. */
+  readonly headroom?: number
 }
 
 export interface CopyOptions extends KeepOptions {

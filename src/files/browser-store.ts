@@ -1,9 +1,11 @@
 import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
+import { freeSpace } from '../storage/room.ts'
 import { FolderStore } from './folder-store.ts'
 import type { HostParts } from './host.ts'
 import { databaseStore } from './indexeddb-store.ts'
 import { privateFolder, quotaLeft } from './opfs-folder.ts'
-import type { FileStore } from './store.ts'
+import { reservingDraft } from './reserving-draft.ts'
+import { type FileStore, idsOf } from './store.ts'
 
 const NAME = 'tabkeeper-files'
 
@@ -24,17 +26,17 @@ async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
  * `former` is the id before `recover`. `changeSecret` keeps the first half of the id, the *family*,
  * so the ancestors from such changes are found by their family.
  */
-async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
+async function withAncestors(logReserve: () => number, ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
   const families = [ensemble, former].map(familyOf)
   // The third segment of a replica's database name is the id of its ensemble.
   const held = (await indexedDB.databases()).map(({ name = '' }) => name.split('/')[2]).filter(isEnsembleId)
   const ids = new Set([ensemble, former, ...held.filter((id) => families.includes(familyOf(id)))])
   const stores = await Promise.all([...ids].map(storeOf))
   const [own] = stores as [FileStore]
-  if (stores.length === 1) return own
   return {
     find: async (id) => (await Promise.all(stores.map((store) => store.find(id)))).find(Boolean) ?? null,
-    draft: (id, size, reserve) => own.draft(id, size, reserve),
+    draft: reservingDraft(own, (wanted) => freeSpace(wanted, wanted), logReserve),
+    ids: async () => (await Promise.all(stores.map(idsOf))).flat(),
     remove: async (id) => void (await Promise.all(stores.map((store) => store.remove(id)))),
     list: async () => (await Promise.all(stores.map((store) => store.list()))).flat(),
     room: () => own.room(),
@@ -45,12 +47,14 @@ async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<F
  * Returns the parts of a `FileHost` that are specific to a browser's worker. `exclusive` takes a
  * lock that all workers of the browser share. `lasting` is false, because a page, unlike a replica
  * in Node, is not always on. `former` is the ensemble from which `recover` made this one, if any.
+ * `logReserve` returns the bytes that files must leave free for the logs.
  */
 export const browserFiles = (
   ensemble: EnsembleId,
   former: EnsembleId | undefined,
+  logReserve: () => number,
 ): Pick<HostParts, 'store' | 'exclusive' | 'lasting'> => ({
-  store: () => withAncestors(ensemble, former),
+  store: () => withAncestors(logReserve, ensemble, former),
   exclusive: (name, signal, act) => navigator.locks.request(`tabkeeper:${ensemble}:${name}`, { signal }, act),
   lasting: false,
 })

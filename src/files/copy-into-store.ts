@@ -20,7 +20,7 @@ const READ_TOGETHER = 4
 export async function copyIntoStore(
   id: string,
   content: FileContent,
-  store: FileStore,
+  store: Pick<FileStore, 'draft'>,
   hash: Hash,
   signal: AbortSignal,
   onProgress: (bytes: number) => void,

@@ -30,6 +30,8 @@ export interface Folder {
   /** Idempotent. */
   remove(name: string): Promise<void>
   files(): Promise<readonly { readonly name: string; readonly bytes: number }[]>
+  /** Lists only the names, where that is cheaper than `files`. */
+  names?(): Promise<readonly string[]>
   /** Returns the free space in bytes. */
   room(): Promise<number>
 }
@@ -95,8 +97,7 @@ export class FolderStore implements FileStore {
   }
 
   /** Starts or resumes writing a file. Rejects with QuotaExceeded (`noRoom`) if it does not fit. */
-  async draft(id: string, size: number, reserve = 0): Promise<Draft> {
-    if (reserve > 0) await this.#probe(id, lengthOf(size) + reserve)
+  async draft(id: string, size: number): Promise<Draft> {
     // Measuring the free space takes longer than storing a small file, so small files use the
     // estimate. If the estimate is too high, the write itself fails, which is just as safe.
     const room = size < this.#room / 100 ? this.#room : await this.#folder.room()
@@ -120,20 +121,8 @@ export class FolderStore implements FileStore {
     return new FolderDraft(file, size, had !== length)
   }
 
-  /**
-   * Rejects unless a new file can grow to `length` bytes. Only an attempt shows that, because
-   * Chromium reports a constant for the free space. Closing the file returns what it has allocated.
-   */
-  async #probe(id: string, length: number): Promise<void> {
-    const file = await stored(() => this.#folder.open(id))
-    try {
-      if ((await file.getSize()) === 0) for (const size of [length, 0]) await stored(() => file.truncate(size))
-    } catch (error) {
-      await file.close()
-      await this.#folder.remove(id)
-      throw error
-    }
-    await file.close()
+  async ids(): Promise<readonly string[]> {
+    return this.#folder.names?.() ?? (await this.#folder.files()).map(({ name }) => name)
   }
 
   remove(id: string): Promise<void> {

@@ -31,7 +31,7 @@ import { base64Url, type Hash } from './pieces.ts'
 import { reservationPath } from './records.ts'
 import { holdersOf, joinTree, PASSED_ON_ABOVE } from './sources.ts'
 import { SpareCopies } from './spare-copies.ts'
-import type { FileStore, StoredFile } from './store.ts'
+import { type Draft, type FileStore, idsOf, type StoredFile } from './store.ts'
 import { Transfer } from './transfer.ts'
 import { Upload } from './upload.ts'
 import { WritePauses } from './write-pauses.ts'
@@ -94,8 +94,8 @@ const SEEK_EVERY = 5000
 const BEST_SOURCE_WITHIN = 1500
 /** How long a delivery waits for its browser, in milliseconds. That is enough to open a link. */
 const DELIVER_WITHIN = 5000
-/** The bytes that a copy for another browser must leave free, for this one's log and own work. */
-const COPY_RESERVE: number = 8 * 1024 * 1024
+/** The bytes that a copy for another browser must leave free, for this one's own work. */
+const COPY_RESERVE: number = 2 * 1024 * 1024
 
 /**
  * The file service of one browser, which runs in the worker of each of its replicas. It stores the
@@ -135,6 +135,8 @@ export class FileHost implements FileKeeper {
   #client: ZnodeClient | null = null
   #store: Promise<FileStore> | null = null
   #maintains = false
+  /** The latest removal of unused files for lack of space, and until when none may follow. */
+  #sweep: { readonly done: Promise<unknown>; readonly until: number } | null = null
 
   constructor(parts: HostParts) {
     this.#parts = parts
@@ -176,7 +178,16 @@ export class FileHost implements FileKeeper {
       const store = await this.#files()
       try {
         // No other worker knows the id yet, so this needs no lock.
-        const digests = await copyIntoStore(id, content, store, hash, signal, onProgress, this.#pauses.between(signal))
+        const draft = (): Promise<Draft> => this.#draft(id, size, options.headroom)
+        const digests = await copyIntoStore(
+          id,
+          content,
+          { draft },
+          hash,
+          signal,
+          onProgress,
+          this.#pauses.between(signal),
+        )
         const digest = base64Url(await hash(digests))
         return {
           ref: { id, digest, size, type, name: nameOf(content) },
@@ -312,6 +323,30 @@ export class FileHost implements FileKeeper {
     this.#client?.close().catch(swallow())
   }
 
+  /** Starts a file. If it does not fit, this removes the unused files and tries once more. */
+  readonly #draft: FileStore['draft'] = async (id, size, reserve) => {
+    const store = await this.#files()
+    try {
+      return await store.draft(id, size, reserve)
+    } catch (error) {
+      if (!hasCode(error, 'QuotaExceeded')) throw error
+    }
+    const { clock } = this.#parts
+    const began = clock.now()
+    if (this.#sweep === null || began >= this.#sweep.until) {
+      const done: Promise<void> = idsOf(store)
+        .then((ids) => removeUnused(this.#session(), store, ids))
+        .catch(swallow())
+        .then(() => {
+          // A sweep examines every file, so it may take only half of the time.
+          this.#sweep = { done, until: 2 * clock.now() - began }
+        })
+      this.#sweep = { done, until: Number.POSITIVE_INFINITY }
+    }
+    await this.#sweep.done
+    return store.draft(id, size, reserve)
+  }
+
   #files(): Promise<FileStore> {
     this.#store ??= this.#parts.store()
     return this.#store
@@ -366,7 +401,7 @@ export class FileHost implements FileKeeper {
     const { signal, from } = terms
     return this.#parts.exclusive(`file ${file.id}`, signal, async () => {
       const { hash, clock } = this.#parts
-      const store = await this.#files()
+      const store = { draft: this.#draft }
       for (;;) {
         const found = await this.#find(file)
         if (found !== null) return found

@@ -8,7 +8,7 @@ import { announceHolder, changeHolders, type Holder, listHolders, updateHolder }
 import { type FileRecord, recordPath } from './records.ts'
 import { forgetFetchers } from './sources.ts'
 import type { SpareCopies } from './spare-copies.ts'
-import type { FileStore } from './store.ts'
+import { type FileStore, idsOf } from './store.ts'
 
 /** How often the stored files are compared with their znodes, in milliseconds. */
 const EVERY = 10_000
@@ -73,7 +73,7 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
         continue
       }
       const began = clock.now()
-      const ids = (await store.list()).map(({ id }) => id)
+      const ids = await idsOf(store)
       took = clock.now() - began
       const uses = await removeUnused(client, store, ids)
       // Each browser that downloads a large file registers a znode, so that these browsers can

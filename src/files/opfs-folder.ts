@@ -135,6 +135,12 @@ export async function privateFolder(path: readonly string[]): Promise<Folder | n
         keepReachable(await here.getFileHandle(name, { create: true }), (file) => file.createSyncAccessHandle()),
       ),
     remove: (name) => inside(undefined, (here) => here.removeEntry(name)),
+    names: () =>
+      inside([], async (here) => {
+        const names: string[] = []
+        for await (const name of here.keys()) names.push(name)
+        return names
+      }),
     files: () =>
       inside([], async (here) => {
         const found: { name: string; bytes: number }[] = []

@@ -36,6 +36,7 @@ type Call =
       readonly id?: string
       readonly isFirst?: boolean
       readonly isInput?: boolean
+      readonly headroom?: number
     }
   | {
       readonly kind: 'copy'
@@ -112,8 +113,11 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
   const drop = (id: string): Promise<void> => ask({ kind: 'drop', id })
   return {
     async store(content, id, options = {}): Promise<StoredRef> {
-      const { isFirst = false, isInput = false } = options
-      const kept = await ask<StoredRef | KeptFile>({ kind: 'keep', content, owner: '/', id, isFirst, isInput }, options)
+      const { isFirst = false, isInput = false, headroom = 0 } = options
+      const kept = await ask<StoredRef | KeptFile>(
+        { kind: 'keep', content, owner: '/', id, isFirst, isInput, headroom },
+        options,
+      )
       if ('holders' in kept) return kept
       // COMPAT(0.3): The worker runs release 0.3. It has ignored `id`, and returned znode
       // operations that would attach the file to `owner`. They are never committed. Only the last
@@ -174,6 +178,7 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
         ...options,
         isFirst: call.isFirst === true,
         isInput: call.isInput === true,
+        headroom: Math.max(0, Number(call.headroom) || 0),
       })
     case 'copy':
       return host.copy(call.ref, { ...options, prefer: call.prefer, purpose: call.purpose })

@@ -10,17 +10,22 @@ export interface FileStore {
   /**
    * Starts writing a file, or resumes an unfinished one. Rejects with QuotaExceeded if there is no
    * space for the whole file. Where the platform allows it, the space is reserved immediately. The
-   * caller ensures that a file has only one draft at a time. A store that can allocate space also
-   * refuses a file that would leave fewer than `reserve` bytes free.
+   * caller ensures that a file has only one draft at a time. A browser's store also refuses a file
+   * that would leave fewer than `reserve` bytes free, besides the reserve of the logs.
    */
   draft(id: string, size: number, reserve?: number): Promise<Draft>
   /** Idempotent. May reject while the file is being written or read. */
   remove(id: string): Promise<void>
   /** Lists all files, complete or not, with their sizes. */
   list(): Promise<readonly HeldFile[]>
+  /** Lists only the ids, where that is cheaper than `list`. */
+  ids?(): Promise<readonly string[]>
   /** Returns the free space in bytes, as far as the platform knows it. */
   room(): Promise<number>
 }
+
+export const idsOf = async (store: FileStore): Promise<readonly string[]> =>
+  store.ids?.() ?? (await store.list()).map(({ id }) => id)
 
 export interface HeldFile {
   readonly id: string

@@ -13,7 +13,7 @@ import type { Draft, FileStore } from './store.ts'
 type Bytes = Uint8Array<ArrayBuffer>
 
 export interface TransferParts {
-  readonly store: FileStore
+  readonly store: Pick<FileStore, 'draft'>
   readonly hash: Hash
   readonly clock: Clock
   /** The links to browsers that may have the file, the best first. */

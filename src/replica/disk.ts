@@ -1,35 +1,9 @@
-import { LIMITS } from '../base/limits.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { ReplicaServer } from '../sessions/orders.ts'
-import { bytesOfCopy } from '../storage/copy-size.ts'
 import type { Recovered, TxnLog } from '../storage/txn-log.ts'
-import { type Entry, entryBytes } from '../zab/entry.ts'
+import { entryBytes } from '../zab/entry.ts'
 import type { DurableChange, Fact, Order } from '../zab/facts.ts'
-import { configEntryAt } from '../zab/history.ts'
-import type { Peer } from '../zab/peer.ts'
-import { restoring } from '../zab/writes.ts'
-
-/**
- * The next snapshot is due after at least this many log entries for each chunk of the last
- * snapshot. A chunk holds a few thousand znodes. So a larger tree is saved less often, and writing
- * snapshots costs at most a few times as much as writing the log.
- */
-const ENTRIES_PER_CHUNK = 250
-/**
- * A snapshot is also due once the log has grown by this many bytes, or by the last snapshot's size
- * if that is larger. Otherwise frequently written values would fill the disk, and the next start
- * would read them all. A longer log would not help other replicas, because a leader sends a
- * snapshot to a replica that is further behind.
- */
-const LOG_BYTES: number = LIMITS.historyBytesMax
-
-/**
- * For a tree whose copy takes this many bytes, a snapshot first asks for room. One is also due when
- * such a tree has shrunk to a quarter, so that deleting data frees space.
- */
-const LARGE_TREE = 6_000_000
-/** How often the tree is measured, and a postponed snapshot is tried again: every five seconds. */
-const MEASURE_TICKS = 100
+import type { Space } from './space.ts'
 
 /**
  * If no pending write completes for this many ticks, the disk counts as failed. This is needed
@@ -47,8 +21,8 @@ const SILENT_TICKS = 1200
 const IDLE_TICKS = 16
 
 /**
- * Passes the writes of the Zab core (the protocol logic without I/O) to the log, and takes
- * snapshots. The core emits commands (`Order`) and receives events (`Fact`). All writes of one turn
+ * Passes the writes of the Zab core (the protocol logic without I/O) to the log.
+ * The core emits commands (`Order`) and receives events (`Fact`). All writes of one turn
  * (one iteration of the replica's loop) become one transaction.
  *
  * The core receives the event `stored` only when a write is on disk. Only then does it send the
@@ -58,26 +32,14 @@ const IDLE_TICKS = 16
  */
 export class Disk {
   readonly #log: TxnLog
+  readonly #space: Space | undefined
   readonly #report: (fact: Fact) => void
   #changes: DurableChange[] = []
   /** The core's sequence number of the last write in `#changes`, or 0 if there is none. */
   #last = 0
   #relaxed = true
-  /**
-   * How many entries were delivered (applied to the tree) since the last snapshot began, and their
-   * size.
-   */
-  #delivered = 0
-  #deliveredBytes = 0
-  #snapshotting = false
-  /** The largest size that the tree was seen to have since the last snapshot, in bytes. */
-  #largest: number
-  #ticksToMeasure = MEASURE_TICKS
-  /** Whether the snapshot that is due fits. */
-  #room: 'unknown' | 'asking' | 'enough' | 'lacking' = 'unknown'
-  #hasShrunk = false
-  /** The number of chunks in the last snapshot, or 0 if there is none. */
-  #chunks: number
+  /** The size of the entries in `#changes`, in bytes. */
+  #bytes = 0
   failed = false
   /** The number of writes in progress. */
   #writing = 0
@@ -95,17 +57,12 @@ export class Disk {
   #idleTicks = 0
 
   /** `recovered` is the log's content when it was opened. `report` sends an event to the core. */
-  constructor(
-    log: TxnLog,
-    { committed, snapshot }: Pick<Recovered, 'committed' | 'snapshot'>,
-    report: (fact: Fact) => void,
-  ) {
+  constructor(log: TxnLog, { committed }: Pick<Recovered, 'committed'>, report: (fact: Fact) => void, space?: Space) {
     this.#log = log
     this.#committed = committed
-    this.#chunks = snapshot.length
-    this.#largest = snapshot.reduce((sum, chunk) => sum + chunk.length, 0)
+    this.#space = space
     this.#report = report
-    log.onlost = (why) => this.#fail(why)
+    log.onlost = (why) => this.fail(why)
   }
 
   write(order: Extract<Order, { kind: 'write' }>, server: ReplicaServer): void {
@@ -114,6 +71,11 @@ export class Disk {
     if (order.changes.some(({ kind }) => kind === 'setAside'))
       this.#copy = { zxid: server.status().applied, chunks: server.snapshot() }
     this.#changes.push(...order.changes)
+    let bytes = 0
+    for (const change of order.changes)
+      if (change.kind === 'append') for (const entry of change.entries) bytes += entryBytes(entry)
+    this.#bytes += bytes
+    this.#space?.issued(bytes)
     this.#last = order.write
     this.#relaxed &&= order.relaxed
   }
@@ -128,6 +90,8 @@ export class Disk {
     const write = this.#last
     const changes = this.#changes
     const relaxed = this.#relaxed
+    const bytes = this.#bytes
+    this.#bytes = 0
     this.#changes = []
     this.#last = 0
     this.#relaxed = true
@@ -135,15 +99,19 @@ export class Disk {
     this.#idleTicks = 0
     // Try the synchronous path, unless a copy of the tree must reach the disk first.
     const isNext = this.#copy === null && this.#copied === null
-    if (isNext && this.#log.writeNow?.(changes, { relaxed, committed }) === true) return { kind: 'stored', write }
+    if (isNext && this.#log.writeNow?.(changes, { relaxed, committed }) === true) {
+      this.#space?.stored(bytes)
+      return { kind: 'stored', write }
+    }
     if (this.#writing++ === 0) this.#silentTicks = 0
     this.#inOrder(() => this.#log.write(changes, { relaxed, committed })).then(
       () => {
+        this.#space?.stored(bytes)
         this.#writing--
         this.#silentTicks = 0
         this.#report({ kind: 'stored', write })
       },
-      (error: unknown) => this.#fail(error),
+      (error: unknown) => this.fail(error),
     )
     return null
   }
@@ -164,9 +132,8 @@ export class Disk {
 
   ticked(committed: Zxid, ticks: number): void {
     if (this.#writing > 0) this.#silentTicks += ticks
-    if (this.#silentTicks > SILENT_TICKS) this.#fail(new Error('no write has ended for a minute'))
+    if (this.#silentTicks > SILENT_TICKS) this.fail(new Error('no write has ended for a minute'))
     this.#idleTicks += ticks
-    this.#ticksToMeasure -= ticks
     this.#noteCommitted(committed)
   }
 
@@ -180,68 +147,13 @@ export class Disk {
     if (committed <= this.#committed || this.#writing > 0 || this.#last > 0 || this.failed) this.#idleTicks = 0
     else if (this.#idleTicks > IDLE_TICKS) {
       this.#committed = committed
-      this.#log.write([], { relaxed: false, committed }).catch((error: unknown) => this.#fail(error))
+      this.#log.write([], { relaxed: false, committed }).catch((error: unknown) => this.fail(error))
     }
   }
 
-  #fail(error: unknown): void {
+  fail(error: unknown): void {
     if (this.failed) return
     this.failed = true
     this.#report({ kind: 'storeFailed', reason: error instanceof Error ? error.message : String(error) })
-  }
-
-  delivered(entries: readonly Entry[]): void {
-    this.#delivered += entries.length
-    for (const entry of entries) this.#deliveredBytes += entryBytes(entry)
-  }
-
-  #measure(server: ReplicaServer): void {
-    const size = bytesOfCopy(server.status())
-    this.#ticksToMeasure = MEASURE_TICKS
-    this.#largest = Math.max(this.#largest, size)
-    this.#hasShrunk = this.#delivered > 0 && this.#largest >= Math.max(LARGE_TREE, 4 * size)
-    if (this.#room !== 'asking') this.#room = 'unknown'
-  }
-
-  /**
-   * A snapshot only saves space and time, and one that fails ends the replica. So it is postponed
-   * until the log has confirmed that there is room.
-   */
-  #fits(server: ReplicaServer): boolean {
-    if (this.#room !== 'unknown') return this.#room === 'enough'
-    const size = bytesOfCopy(server.status())
-    if (this.#log.hasRoom === undefined || size < LARGE_TREE) return true
-    this.#room = 'asking'
-    void this.#log.hasRoom(size).then((fits) => {
-      this.#room = fits ? 'enough' : 'lacking'
-    })
-    return false
-  }
-
-  /**
-   * Writes a snapshot of the applied tree once enough entries or bytes were delivered, and then
-   * drops the log before it. The replica continues meanwhile: the snapshot stays consistent, and no
-   * ack waits for it.
-   */
-  snapshotIfDue(peer: Peer, server: ReplicaServer, every: number): void {
-    const isLong = this.#delivered >= Math.max(every, this.#chunks * ENTRIES_PER_CHUNK)
-    const isLarge = this.#deliveredBytes >= Math.max(LOG_BYTES, this.#chunks * LIMITS.snapshotChunkBytes)
-    if (this.#ticksToMeasure <= 0) this.#measure(server)
-    if (!(isLong || isLarge || this.#hasShrunk) || this.#snapshotting || this.failed || restoring(peer)) return
-    if (!this.#fits(server)) return
-    this.#room = 'unknown'
-    this.#hasShrunk = false
-    this.#largest = bytesOfCopy(server.status())
-    const { delivered } = peer
-    this.#delivered = 0
-    this.#deliveredBytes = 0
-    this.#snapshotting = true
-    this.#log.saveSnapshot(delivered, configEntryAt(peer.history, delivered), server.snapshot(), delivered).then(
-      (chunks) => {
-        this.#chunks = chunks
-        this.#snapshotting = false
-      },
-      (error: unknown) => this.#fail(error),
-    )
   }
 }

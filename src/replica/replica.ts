@@ -14,6 +14,7 @@ import { step } from '../zab/step.ts'
 import { Announcer } from './announcer.ts'
 import type { ClientPipe, Platform, ReplicaState, RunningReplica } from './api.ts'
 import { closedOrLate, isNeeded, untilNotNeeded } from './closing.ts'
+import { Compaction } from './compaction.ts'
 import { type ClientEvent, Connections } from './connections.ts'
 import { deliverEntries, deliverRecovered } from './delivery.ts'
 import { DigestWatch } from './digest-watch.ts'
@@ -25,10 +26,18 @@ import { PreparedFeed } from './prepared-feed.ts'
 import { Reconfigs } from './reconfigs.ts'
 import { ReplicaClock } from './replica-clock.ts'
 import { SnapshotMeter } from './snapshot-progress.ts'
+import { hasOtherDevice, isCounted, Space } from './space.ts'
 import { Ticker } from './ticker.ts'
 
 const OLDER_CLIENT =
   'A client without a replica runs an older release, and was refused: reload that page, or update that program.'
+
+const DISK_FULL =
+  'This browser has almost no space left, so writes that add data fail with QuotaExceeded. Delete jobs or other data, close other tabs, or free space on the device.'
+const NO_ROOM_FOR_OTHERS =
+  "this browser's quota has no room for the writes of other devices: delete data there, or free space here"
+const JOURNAL_LOST =
+  "This site's origin private file system was emptied, so the last writes and the files of tasks may be lost. Do not delete its entries whose names begin with tabkeeper."
 
 /** An event that waits for the next turn of a replica. */
 type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly session: SessionId }
@@ -46,7 +55,7 @@ type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly s
  * sequence, and reports `stored` only when the log has completed the write (see Disk).
  */
 export class Replica implements RunningReplica {
-  readonly #options: Required<Pick<ReplicaOptions, 'log' | 'listener' | 'snapshotEvery'>>
+  readonly #options: Pick<ReplicaOptions, 'log' | 'listener'>
   readonly #server: ReplicaServer
   readonly #platform: Platform
   readonly #clock: ReplicaClock
@@ -54,6 +63,8 @@ export class Replica implements RunningReplica {
   readonly #peer: Peer
   readonly #links: PeerLinks
   readonly #disk: Disk
+  readonly #space: Space
+  readonly #compaction: Compaction
   readonly #connections: Connections
   /** How often each rare branch or refusal has happened, by name, for `inspect`. */
   readonly #marks = new Map<string, number>()
@@ -67,7 +78,7 @@ export class Replica implements RunningReplica {
    */
   readonly #prepared: PreparedFeed
   #inbox: InboxItem[] = []
-  /** Client events that are held back while the leader may not serve them (see `#isLate`). */
+  /** Client events that wait for a quorum (see `#isLate`), or for a measurement of the space. */
   #held: InboxItem[] = []
   #isTurnScheduled = false
   #turnBeganAt: number
@@ -83,7 +94,7 @@ export class Replica implements RunningReplica {
 
   constructor(options: ReplicaOptions) {
     const { recovered, server, platform, log, listener, snapshotEvery = 20_000 } = options
-    this.#options = { log, listener, snapshotEvery }
+    this.#options = { log, listener }
     this.#server = server
     this.#platform = platform
     this.#links = new PeerLinks(platform)
@@ -96,13 +107,50 @@ export class Replica implements RunningReplica {
     demandReadable(recovered, options.format ?? HIGHEST_FORMAT)
     server.restore(recovered.base, recovered.snapshot)
     this.#peer = makePeer(peerOptionsOf(options), recovered, this.#clock.now())
-    this.#disk = new Disk(options.log, recovered, (fact) => this.#enqueue(fact))
-    this.#disk.delivered(deliverRecovered(server, recovered))
-    this.#connections = new Connections((item) => this.#enqueue(item))
+    const peer = this.#peer
+    const stored = [...recovered.snapshot, ...recovered.entries.map(({ bytes }) => bytes)]
+    const space = new Space(
+      {
+        log,
+        server,
+        peer,
+        now: () => this.#clock.now(),
+        onMeasured: () => this.#scheduleTurn(),
+        onFull: () => listener.notice('DeviceFull', DISK_FULL),
+      },
+      stored.reduce((sum, { length }) => sum + length, 0),
+    )
+    this.#space = space
+    if (log.freeSpace !== undefined) {
+      const admitProposal = space.gate('leader')
+      // A leader without a vote refuses nothing for other devices, which can continue without it.
+      server.limitWrites?.(space.gate('tab'), (bytes, growth) => admitProposal(bytes, growth) || this.#isDispensable)
+    }
+    this.#disk = new Disk(log, recovered, (fact) => this.#enqueue(fact), space)
+    const onFailure = (error: unknown): void => this.#disk.fail(error)
+    const wall = (): number => platform.wall()
+    this.#compaction = new Compaction({ log, server, peer, space, every: snapshotEvery, wall, onFailure })
+    this.#compaction.restored(recovered.snapshot)
+    this.#compaction.delivered(deliverRecovered(server, recovered))
+    if (recovered.lostJournal) listener.notice('WentBackwards', JOURNAL_LOST)
+    this.#connections = new Connections((item) => {
+      if (item.kind === 'frame') space.received(item.bytes.length)
+      this.#enqueue(item)
+    })
   }
 
   start(): void {
     this.#ticker.start()
+    this.#space.ticked()
+  }
+
+  get reserve(): number {
+    return this.#space.reserve
+  }
+
+  /** True if this replica has no vote, and is linked to another device. */
+  get #isDispensable(): boolean {
+    return !isCounted(this.#peer) && hasOtherDevice(this.#peer)
   }
 
   get tabBuilds(): readonly string[] {
@@ -119,6 +167,9 @@ export class Replica implements RunningReplica {
       if (bad) this.#reportBadPeer(link.peer, reason)
       this.#enqueue({ kind: 'linkClosed', peer: link.peer, link: link.id, reason })
     }
+    // The missing entries cannot fit, but the tree can if data was deleted meanwhile.
+    if (this.#space.isFull && !isCounted(this.#peer) && link.about.browser !== this.#peer.options.browser)
+      this.#enqueue({ kind: 'snapshotWanted' })
     this.#enqueue({ kind: 'linkOpened', peer: link.peer, link: link.id, about: link.about })
   }
 
@@ -255,10 +306,11 @@ export class Replica implements RunningReplica {
       const inbox = this.#inbox
       this.#inbox = []
       for (const item of inbox) {
-        if ('connection' in item && (this.#held.length > 0 || this.#isLate)) this.#held.push(item)
+        if ('connection' in item && (this.#held.length > 0 || this.#isLate || this.#space.isUnknown))
+          this.#held.push(item)
         else this.#handle(item, now)
       }
-      if (this.#held.length > 0 && !this.#isLate) {
+      if (this.#held.length > 0 && !this.#isLate && !this.#space.isUnknown) {
         // The held events are older than those that this turn has enqueued.
         this.#inbox = [...this.#held, ...this.#inbox]
         this.#held = []
@@ -302,6 +354,9 @@ export class Replica implements RunningReplica {
       // back until after the write (see PeerLinks).
       this.#connections.flush()
       this.#links.flushBeforeWrite()
+      // A replica that the others do not need stops while its log can still be opened again.
+      if (this.#space.isExhausted && this.#serving && this.#isDispensable)
+        this.#disk.fail(new Error(NO_ROOM_FOR_OTHERS))
       // `flush` returns the fact `stored` if the log has written synchronously, and otherwise null.
       // The second round of this loop then does the work that waited for the write.
       const stored = this.#disk.flush(this.#peer.committed)
@@ -309,7 +364,7 @@ export class Replica implements RunningReplica {
       this.#step(stored)
       if (this.#prepared.deliver() || rounds === 1) return this.#scheduleTurn()
     }
-    this.#disk.snapshotIfDue(this.#peer, this.#server, this.#options.snapshotEvery)
+    if (!this.#disk.failed) this.#compaction.turnEnded(now)
     this.#announcer.announce(this.#peer, this.#role, this.#leader, this.#serving, this.#leading && this.#serving)
   }
 
@@ -333,6 +388,7 @@ export class Replica implements RunningReplica {
         return this.#carryOutServerOrders(this.#server.endSession(item.session))
       case 'ticked':
         this.#disk.ticked(this.#peer.committed, this.#ticker.ticked(now))
+        this.#space.ticked()
         this.#step({ kind: 'ticked', now })
         if (this.#leading) this.#carryOutServerOrders(this.#server.ticked(now, this.#platform.wall()))
         if (this.#ticker.reports(now)) {
@@ -410,7 +466,7 @@ export class Replica implements RunningReplica {
       case 'write':
         return this.#disk.write(order, this.#server)
       case 'deliver':
-        this.#disk.delivered(order.entries)
+        this.#compaction.delivered(order.entries)
         // Other replicas need not wait until this one has applied the entries.
         this.#links.flush()
         this.#options.listener.delivered?.()
@@ -421,6 +477,8 @@ export class Replica implements RunningReplica {
         return this.#digests.ask(order.zxid)
       case 'restore':
         this.#clock.ignoreTurn()
+        this.#compaction.restored(order.chunks)
+        this.#space.measureIfOlder(0)
         return this.#server.restore(order.zxid, order.chunks)
       case 'role':
         return this.#onRole(order)

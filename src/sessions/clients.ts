@@ -15,6 +15,7 @@ import { LIMITS, TIMES } from '../base/limits.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { BroughtNode } from '../jute/headers.ts'
 import { ADDITIONS_VERSION_MIN } from '../jute/headers.ts'
+import { isAfter } from '../jute/numbers.ts'
 import { EVENT_TYPES, KEEPER_STATES, PERMISSIONS } from '../jute/opcodes.ts'
 import { splitPackets } from '../jute/packets.ts'
 import {
@@ -29,6 +30,7 @@ import { DecodeError } from '../jute/reader.ts'
 import type { Txn } from '../jute/txns.ts'
 import { allows, type Identity } from '../tree/acl.ts'
 import type { Applied, ZnodeChange } from '../tree/apply.ts'
+import { type Admit, growthOf } from '../tree/growth.ts'
 import { encodeLeaderRequest, type LeaderRequest } from '../tree/request.ts'
 import type { State } from '../tree/state.ts'
 import { type Answer, askedBy, encodeAnswer, failed, isWrite, nothing, writeAnswer } from './answers.ts'
@@ -71,6 +73,7 @@ const BROUGHT_BYTES_MAX = 512 * 1024
  */
 export class Clients {
   readonly watches = new WatchIndex()
+  admit: Admit | undefined
   /** Recently applied changes, to replay watch events to clients that reconnect. */
   readonly #recent: RecentChanges
   readonly #connections = new Map<ConnectionId, ServerEnd>()
@@ -302,7 +305,9 @@ export class Clients {
     const { id: sessionId, timeout: timeOut } = session
     // `since` is the zxid at which this client's request numbering began, if it uses that
     // extension.
-    const since = this.#state.sessions.replies(sessionId)?.since
+    const replies = this.#state.sessions.replies(sessionId)
+    const since = replies?.since
+    connection.resentUpTo = replies?.fields.replies.at(-1)?.number
     const grant = since === undefined ? {} : { grant: connection.grantFor(since, zxid) }
     const response = { protocolVersion: 0, timeOut, sessionId, passwd: password, readOnly: false, ...grant }
     this.#out.packet(connection.id, encodeConnectResponse(response))
@@ -346,11 +351,28 @@ export class Clients {
   /** Sends a write to the leader, or holds it back while an earlier `sync` is unconfirmed. */
   #handleWrite(connection: ServerEnd, xid: number, request: Request, packet: Uint8Array): void {
     const { identities } = connection
-    if (connection.holdsWrites) connection.wait({ kind: 'held', xid, request, packet, identities })
+    if (!this.#fits(connection, xid, request, packet)) {
+      if (connection.idle) this.#reply(connection, xid, failed('QuotaExceeded'))
+      else connection.wait({ kind: 'refused', xid })
+    } else if (connection.holdsWrites) connection.wait({ kind: 'held', xid, request, packet, identities })
     else if (!this.#sendLastRequests(connection, request)) {
       connection.wait({ kind: 'write', xid, asked: askedBy(request) })
       this.#sendWrite(connection, packet, identities)
     }
+  }
+
+  /** A write is refused here and not by the leader, whose refusal would take space in the log. */
+  #fits(connection: ServerEnd, xid: number, request: Request, packet: Uint8Array): boolean {
+    if (this.admit === undefined) return true
+    const { resentUpTo, session } = connection
+    if (resentUpTo !== undefined && !isAfter(xid, resentUpTo)) {
+      // A resent write keeps its outcome. If the log has a later write but not this one, it was
+      // refused, and executing it now would break the session's order.
+      const replies = this.#state.sessions.replies(session)
+      return replies === undefined || replies.get(xid) !== undefined || !isAfter(xid, replies.forgotten)
+    }
+    connection.resentUpTo = undefined
+    return this.admit(packet.length, () => growthOf(request, this.#state.tree))
   }
 
   /**
@@ -412,6 +434,7 @@ export class Clients {
     for (let next = connection.takeReady(); next !== undefined; next = connection.takeReady()) {
       if (!this.#connections.has(connection.id)) return
       if (next.kind === 'sync') this.#reply(connection, next.xid, { kind: 'sync', response: { path: next.path } })
+      else if (next.kind === 'refused') this.#reply(connection, next.xid, failed('QuotaExceeded'))
       else this.#handleRead(connection, next.xid, next.request)
     }
   }

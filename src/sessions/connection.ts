@@ -26,6 +26,8 @@ export type Pending =
       /** The identities that the client had proved when it sent the write. */
       readonly identities: readonly Identity[]
     }
+  /** A write that was not sent to the leader, because it does not fit. */
+  | { readonly kind: 'refused'; readonly xid: number }
   | { readonly kind: 'read'; readonly xid: number; readonly request: Request }
   | { readonly kind: 'sync'; readonly xid: number; readonly path: string; readonly tag: number }
 
@@ -72,6 +74,8 @@ export class ServerEnd {
   /** `new`: there was no connect request yet; `joining`: its session is being created or moved. */
   phase: 'new' | 'joining' | 'open' = 'new'
   session: SessionId = NO_SESSION
+  /** The number of the session's last write before this connection, until a later one arrives. */
+  resentUpTo: number | undefined
   /**
    * Identifies the client's sequence of request numbers, which continues across reconnects so that
    * resent writes can be recognized. 0 if the client did not negotiate that; its numbers are then
@@ -246,9 +250,14 @@ export class ServerEnd {
   }
 
   /** Dequeues and returns the oldest request if it can be answered now. */
-  takeReady(): Extract<Pending, { kind: 'read' | 'sync' }> | undefined {
+  takeReady(): Extract<Pending, { kind: 'read' | 'refused' | 'sync' }> | undefined {
     const head = this.#pending[this.#head]
-    if (head?.kind !== 'read' && !(head?.kind === 'sync' && this.#confirmed.delete(head.tag))) return undefined
+    if (
+      head?.kind !== 'read' &&
+      head?.kind !== 'refused' &&
+      !(head?.kind === 'sync' && this.#confirmed.delete(head.tag))
+    )
+      return undefined
     this.#shift()
     return head
   }

@@ -7,6 +7,7 @@ import type { Zxid } from '../base/zxid.ts'
 import { DecodeError, decode } from '../jute/reader.ts'
 import { encodeTxn, type Txn } from '../jute/txns.ts'
 import { Writer } from '../jute/writer.ts'
+import type { Admit } from '../tree/growth.ts'
 import { ownerKind, ttlOf } from '../tree/owner.ts'
 import { Preparer } from '../tree/prepare.ts'
 import type { PrepareOptions } from '../tree/prepare-op.ts'
@@ -54,8 +55,8 @@ export class Leader {
    * Returns the encoded txn for a request, which also counts as activity of its session. `now` is
    * the monotonic clock, and `wall` is the txn's timestamp.
    */
-  prepare(zxid: Zxid, request: Uint8Array, now: number, wall: number): Uint8Array {
-    const txn = this.#preparer.prepare(zxid, request, wall)
+  prepare(zxid: Zxid, request: Uint8Array, now: number, wall: number, admit?: Admit): Uint8Array {
+    const txn = this.#preparer.prepare(zxid, request, wall, admit)
     this.#prepared?.add(zxid, txn)
     if (showsActivity(txn.body)) this.touch(txn.session, now)
     return this.#txns.copy(encodeTxn(txn, this.#scratch))

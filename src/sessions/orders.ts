@@ -2,6 +2,7 @@ import type { SessionId } from '../base/ids.ts'
 import type { PreparedChange } from '../base/prepared-change.ts'
 import type { Stat } from '../base/stat.ts'
 import type { Zxid } from '../base/zxid.ts'
+import type { Admit } from '../tree/growth.ts'
 import type { KeyProof } from './key-proofs.ts'
 
 /**
@@ -170,6 +171,11 @@ export interface ReplicaServer {
   /** From now on this replica prepares requests. Every session gets a full timeout from `now`. */
   startLeading(now: number): void
   stopLeading(): void
+  /**
+   * Makes writes fail with QuotaExceeded unless they are admitted: those of this replica's clients
+   * before they go to the leader, and all that this replica prepares.
+   */
+  limitWrites?(ofClients: Admit, ofLeader: Admit): void
   /**
    * Turns a request into a txn, checked against the tree and everything that is prepared and not
    * yet applied. Never fails: a request that cannot be done becomes an error txn. Txns are

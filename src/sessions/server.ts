@@ -12,6 +12,7 @@ import type { Zxid } from '../base/zxid.ts'
 import { PERMISSIONS } from '../jute/opcodes.ts'
 import { txnOf } from '../jute/txns.ts'
 import { allows } from '../tree/acl.ts'
+import type { Admit } from '../tree/growth.ts'
 import type { PrepareOptions } from '../tree/prepare-op.ts'
 import { encodeLeaderRequest } from '../tree/request.ts'
 import { State } from '../tree/state.ts'
@@ -62,6 +63,7 @@ export class Server implements ReplicaServer {
   /** States that were decoded from snapshots, until `restore` installs them. */
   readonly #decoded = new WeakMap<readonly Uint8Array[], State>()
   #leader: Leader | null = null
+  #admitProposal: Admit | undefined
   #touched = new Set<SessionId>()
   readonly #lastRequests: LastRequests
   /** Sessions whose pages shut down gracefully, and which have not ended yet. */
@@ -222,6 +224,11 @@ export class Server implements ReplicaServer {
     this.#clients.serve(this.#state, false)
   }
 
+  limitWrites(ofClients: Admit, ofLeader: Admit): void {
+    this.#clients.admit = ofClients
+    this.#admitProposal = ofLeader
+  }
+
   startLeading(now: number): void {
     this.#leader = new Leader(this.#state, this.#options, now)
   }
@@ -232,7 +239,7 @@ export class Server implements ReplicaServer {
 
   prepare(zxid: Zxid, request: Uint8Array, now: number, wall: number): Uint8Array {
     assert(this.#leader !== null, 'prepare without leading')
-    return this.#leader.prepare(zxid, request, now, wall)
+    return this.#leader.prepare(zxid, request, now, wall, this.#admitProposal)
   }
 
   /** Starts collecting the changes that are prepared below this path, for `takePrepared`. */

@@ -53,6 +53,8 @@ export interface IdentityCandidate {
    * its ensemble.
    */
   readonly voter: boolean
+  /** True if the log may have lost its last entries. */
+  readonly demoted: boolean
   /**
    * True if the log records which ensemble it was forked from. Only the log of the replica that
    * made the fork has this information.
@@ -219,14 +221,16 @@ function summaryOf(recovered: Recovered): Omit<IdentityCandidate, 'local' | 'unu
     committed: recovered.committed,
     config: recovered.entries.findLast((entry) => entry.kind === 'config') ?? recovered.baseConfig,
     voter: false,
+    demoted: recovered.demoted,
     forked: recovered.forkedFrom !== undefined,
   }
 }
 
+/** A voter that has lost entries comes after a longer log, whose tab then brings it up to date. */
 const byPreference = (a: IdentityCandidate, b: IdentityCandidate): number =>
+  Number(b.voter && !b.demoted) - Number(a.voter && !a.demoted) ||
+  byNewestEntries(a, b) ||
   Number(b.voter) - Number(a.voter) ||
-  b.currentEpoch - a.currentEpoch ||
-  b.last - a.last ||
   a.local.identity.replica - b.local.identity.replica
 
 export const byNewestEntries = (a: IdentityCandidate, b: IdentityCandidate): number =>

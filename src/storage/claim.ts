@@ -8,6 +8,7 @@
 
 import { toHex } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
+import { isWebKit } from '../base/engine.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { randomReplica } from '../base/random-replica.ts'
@@ -29,10 +30,11 @@ import { BROWSER_DATABASE, bootstrapLock, databaseName, type Identity, identityO
 import { createIdentity, deleteLog, type OpenedIdentity, openIdentity } from './open-identity.ts'
 import { createLog } from './recover.ts'
 import { deleteReplacedLogs } from './replaced-logs.ts'
+import { isOutOfSpace, removeProbe } from './room.ts'
 import { EMPTY_STATE } from './schema.ts'
 import { type ReadIdentity, storedTags } from './secret-tag.ts'
 import { unneededLogs } from './sweep.ts'
-import type { DemandReadable, Recovered, TxnLog } from './txn-log.ts'
+import type { DemandReadable, LogPosition, Recovered, TxnLog } from './txn-log.ts'
 
 export interface ClaimOptions extends JournalOptions {
   /** The ensemble's name. */
@@ -144,6 +146,8 @@ export async function claimReplica(options: ClaimOptions): Promise<Claim> {
   try {
     return await claimOne(options)
   } catch (error) {
+    // An interrupted measurement may have taken the space. The next claim then succeeds.
+    if (isOutOfSpace(error)) await removeProbe().catch(swallow())
     if (isForbidden(error)) throw storageForbidden(error)
     throw error instanceof KeeperError ? error : storageFailed(`claiming a replica of ${options.name}: ${error}`, error)
   }
@@ -220,14 +224,41 @@ async function claimInTurn(options: ClaimOptions, locks: Locks, databases: IDBFa
   const local = await localIdentities(options, locks, databases)
   const known = await openKnown(local, options, locks, databases)
   const opened = known ?? (await createEnsemble(options, locks, databases))
-  const { ensemble, entries, snapshot } = opened.recovered
+  const { ensemble, replica, entries, snapshot } = opened.recovered
   const empty = entries.length === 0 && snapshot.length === 0
   const openOne = (identity: Identity) => openDatabase(databases, databaseName(options.name, identity))
+  opened.log.deleteUnneeded = deleteUnneeded.bind(null, { ensemble, replica }, options, locks, databases)
   return {
     ...opened,
     founded: known === null,
     joinsUnused: empty && (await joinsUnused(ensemble, local, options, openOne)),
     browser,
+  }
+}
+
+/** Implements `TxnLog.deleteUnneeded`. It does nothing while another tab is claiming a log. */
+async function deleteUnneeded(
+  identity: Identity,
+  options: ClaimOptions,
+  locks: Locks,
+  databases: IDBFactory,
+  position: LogPosition,
+): Promise<void> {
+  const turn = await tryLock(locks, bootstrapLock(options.name))
+  if (turn === null) return
+  let local: readonly LocalIdentity[] = []
+  try {
+    local = await localIdentities(options, locks, databases)
+    const open = (one: Identity) => openDatabase(databases, databaseName(options.name, one))
+    const { candidates } = await surveyFree(local, { ...options, onRead: () => undefined }, open)
+    // Space is wanted, so a log's age does not count, except in WebKit: see `unneededLogs`.
+    const wall = isWebKit() ? Date.now() : Number.POSITIVE_INFINITY
+    const own = { ...position, local: { identity, lock: null } }
+    for (const one of unneededLogs(own, candidates, options.votersOf, wall))
+      await deleteLog(databases, options, one.local.identity)
+  } finally {
+    for (const { lock } of local) lock?.release()
+    turn.release()
   }
 }
 

@@ -1,3 +1,6 @@
+/** The bytes that neither files nor growing writes may take, however small the tree is. */
+export const RESERVE_BYTES = 4_000_000
+
 /** The allowance for a znode's path, stat and ACL, in bytes. */
 const NODE_BYTES = 256
 /**

@@ -150,3 +150,9 @@ export async function storedReplicas(
   const identities = (await databases.databases()).map((one) => identityOf(name, one.name ?? ''))
   return identities.flatMap((identity) => (identity?.ensemble === ensemble ? [identity.replica] : []))
 }
+
+/** Like `storedReplicas`, for the ensemble to which this database belongs. */
+export function replicasBeside(databases: IDBFactory, database: string): Promise<readonly ReplicaId[]> {
+  const [, name = '', ensemble = ''] = database.split('/')
+  return storedReplicas(decodeURIComponent(name), ensemble as EnsembleId, databases)
+}

@@ -8,19 +8,21 @@ import { unwrap } from 'idb'
 import { free, owned } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
 import { isWebKit } from '../base/engine.ts'
-import type { KeeperError } from '../base/errors.ts'
+import { KeeperError } from '../base/errors.ts'
 import { retryAborted, transact } from '../base/transactions.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
 import { checksum } from './checksum.ts'
 import { keepCopy } from './copies.ts'
-import { openDatabase, storageFailed } from './database.ts'
+import { RESERVE_BYTES } from './copy-size.ts'
+import { openDatabase, replicasBeside, storageFailed } from './database.ts'
 import { type Fence, type Fencing, fenceByMark, fenceByVersion } from './fencing.ts'
 import { GroupCommit, type Write } from './group-commit.ts'
 import { movingChanges, withTail } from './journal.ts'
 import { type JournalFiles, OPFS } from './journal-files.ts'
 import { JournaledLog, recordAllowsJournal } from './journaled-log.ts'
 import type { Layout, Step } from './layout.ts'
+import { withoutJournal } from './lost-journal.ts'
 import {
   deleteOtherSnapshots,
   dropTorn,
@@ -30,7 +32,7 @@ import {
   readTail,
   recordEntries,
 } from './recover.ts'
-import { hasRoom } from './room.ts'
+import { freeSpace, hasRoom } from './room.ts'
 import type { Database, IdentityRecord, LogRecord, Store } from './schema.ts'
 import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 
@@ -53,9 +55,20 @@ export interface JournalOptions {
    * Returns true if a log that has this entry may use a journal. Default: `recordAllowsJournal`.
    */
   allowsJournal?(entry: Entry): boolean
+  /** True if all members of the ensemble are in this browser. Default: false. */
+  readonly isLocal?: boolean
 }
 
 const TAKEN_OVER = 'another worker has taken over this log, or it is being deleted'
+
+/**
+ * A write that does not fit is repeated this many times, with a pause in milliseconds. A
+ * measurement or another tab's snapshot may have taken the space for a moment.
+ */
+const FULL_RETRIES = 20
+const FULL_PAUSE_MS = 250
+/** Catching up by more than this many bytes first asks for room. */
+const LARGE_CATCH_UP = 256 * 1024
 
 const after = (ms: number, act: () => void): (() => void) => {
   const timer = setTimeout(act, ms)
@@ -101,15 +114,23 @@ async function openClaimed(
   databases: IDBFactory,
   db: Database,
   fence: Fence,
-  { journals = OPFS, allowsJournal = recordAllowsJournal, onRead }: OpenOptions,
+  { journals = OPFS, allowsJournal = recordAllowsJournal, onRead, isLocal = false }: OpenOptions,
 ): Promise<OpenedLog | null> {
   const found = await readLog(db, { onRead })
   if (found === null) return null
   if (found.torn !== null) await dropTorn(db, found.torn, found.layout.state)
   const log = new IndexedDbTxnLog(databases, unwrap(db) as unknown as IDBDatabase, found.layout, fence)
-  const tail = await readTail(found, journals)
+  const read = await readTail(found, journals)
+  // If the configuration cannot be read, the replica is demoted.
+  const continued =
+    read?.isMissing === true
+      ? await withoutJournal(found.recovered, await replicasBeside(databases, db.name), journals, !isLocal).catch(
+          swallow(null),
+        )
+      : null
+  const tail = read && continued ? { ...read, lost: false } : read
   if (tail !== null) await log.write(movingChanges(tail), { relaxed: false, committed: tail.committed })
-  const recovered = tail === null ? found.recovered : withTail(found.recovered, tail)
+  const recovered = tail === null ? found.recovered : withTail(continued ?? found.recovered, tail)
   const open = () => journals.open(recovered)
   return {
     log: new JournaledLog(log, recovered, { open, allowsJournal, after, now: () => performance.now() }),
@@ -146,7 +167,7 @@ const readIdentity = async (db: Database) => {
  * store.
  */
 class IndexedDbTxnLog implements TxnLog {
-  readonly hasRoom: typeof hasRoom = hasRoom
+  readonly freeSpace: typeof freeSpace = freeSpace
   onlost: ((why: KeeperError) => void) | null = null
   readonly #databases: IDBFactory
   readonly #db: IDBDatabase
@@ -206,6 +227,7 @@ class IndexedDbTxnLog implements TxnLog {
   async #commit(writes: readonly Write[]): Promise<void> {
     const layout = this.#layout
     const before = layout.state.committed
+    const wasEmpty = layout.last === 0
     for (const { committed } of writes) layout.noteCommitted(committed)
     const steps = layout.planAll(writes)
     // The committed zxid is stored with each log record. If it has advanced and there is nothing
@@ -215,12 +237,23 @@ class IndexedDbTxnLog implements TxnLog {
     const stores = new Set<Store>(steps.map(storeOf))
     if (writesState) stores.add('state')
     const relaxed = writes.every((write) => write.relaxed) && steps.every(isFlushedLater)
-    await this.#transact([...stores], { durability: relaxed ? 'relaxed' : 'strict' }, (tx, issued) =>
-      this.#issue(steps, 0, tx, () => {
-        if (writesState) tx.objectStore('state').put(layout.state, 'state')
-        issued()
-      }),
-    )
+    // A new tab's copy must leave the reserve, and any other log enough to be opened again.
+    const bytes = writesState ? catchUpBytes(writes) : 0
+    if (bytes > LARGE_CATCH_UP && !(await hasRoom(bytes + (wasEmpty ? RESERVE_BYTES : LARGE_CATCH_UP))))
+      throw new DOMException("no room for this tab's copy: delete data in another tab or device", 'QuotaExceededError')
+    for (let retries = FULL_RETRIES; ; retries--) {
+      try {
+        return await this.#transact([...stores], { durability: relaxed ? 'relaxed' : 'strict' }, (tx, issued) =>
+          this.#issue(steps, 0, tx, () => {
+            if (writesState) tx.objectStore('state').put(layout.state, 'state')
+            issued()
+          }),
+        )
+      } catch (error) {
+        if (retries === 0 || !isQuotaError(error)) throw error
+      }
+      await new Promise((resolve) => setTimeout(resolve, FULL_PAUSE_MS))
+    }
   }
 
   /**
@@ -309,7 +342,9 @@ class IndexedDbTxnLog implements TxnLog {
         })
       }
     } catch (error) {
-      throw this.#asFailure(error)
+      if (!isQuotaError(error)) throw this.#asFailure(error)
+      await this.#writes.write({ changes: () => this.#layout.planSweep(), relaxed: false, committed: 0 as Zxid })
+      throw new KeeperError('QuotaExceeded', 'the snapshot does not fit')
     }
     const changes = (): Step[] => this.#layout.planSnapshot(zxid, config, written, count, dropUpTo)
     await this.#writes.write({ changes, relaxed: false, committed: 0 as Zxid })
@@ -334,6 +369,19 @@ class IndexedDbTxnLog implements TxnLog {
     const detail = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
     return storageFailed(`the log could not be written: ${detail}`, error)
   }
+}
+
+/** Returns the size of the writes that synchronize the log with a leader's, in bytes. */
+function catchUpBytes(writes: readonly Write[]): number {
+  let sum = 0
+  for (const { changes } of writes) {
+    if (typeof changes === 'function' || !changes.some(({ kind }) => kind === 'currentEpoch')) continue
+    for (const change of changes) {
+      if (change.kind === 'install') for (const chunk of change.chunks) sum += chunk.length
+      if (change.kind === 'append') for (const { bytes } of change.entries) sum += bytes.length
+    }
+  }
+  return sum
 }
 
 const isQuotaError = (error: unknown): boolean =>

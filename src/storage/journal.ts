@@ -57,6 +57,8 @@ export interface Tail {
   readonly committed: Zxid
   /** True if entries are missing that may have been acknowledged. */
   readonly lost: boolean
+  /** True if the file was deleted. */
+  readonly isMissing?: boolean
 }
 
 /**
@@ -73,7 +75,7 @@ export function journalTail(file: Uint8Array | null, generation: number, last: Z
   const entries: Entry[] = []
   let committed = 0 as Zxid
   const tail = (lost: boolean): Tail => ({ entries, committed, lost })
-  if (file === null) return tail(true)
+  if (file === null) return { ...tail(true), isMissing: true }
   const view = new DataView(file.buffer, file.byteOffset, file.length)
   let previous = last
   for (let at = 0; at + HEADER_BYTES <= file.length; ) {

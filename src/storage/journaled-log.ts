@@ -15,7 +15,6 @@ import { formatOfLog } from '../zab/format.ts'
 import { JOURNAL_FORMAT } from '../zab/membership.ts'
 import { END_BYTES, journalRecord, recordLength } from './journal.ts'
 import type { JournalFile } from './journal-files.ts'
-import { hasRoom } from './room.ts'
 import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 
 /**
@@ -95,7 +94,7 @@ const STRICT = { relaxed: false, committed: 0 as Zxid }
  * If the journal fails, its entries and all later writes go to IndexedDB.
  */
 export class JournaledLog implements TxnLog {
-  readonly hasRoom: typeof hasRoom = hasRoom
+  readonly freeSpace?: NonNullable<TxnLog['freeSpace']>
   onlost: ((why: KeeperError) => void) | null = null
   readonly #database: DatabaseLog
   readonly #parts: JournalParts
@@ -133,6 +132,7 @@ export class JournaledLog implements TxnLog {
   constructor(database: DatabaseLog, { base, baseConfig, entries, incarnation }: Recovered, parts: JournalParts) {
     this.#database = database
     this.#parts = parts
+    if (database.freeSpace) this.freeSpace = database.freeSpace
     this.#nextGeneration = incarnation * GENERATIONS
     this.#last = base
     database.onlost = (why) => {

@@ -238,7 +238,7 @@ export class Layout {
   planSnapshot(zxid: Zxid, config: Entry | null, written: UnfinishedSnapshot, chunks: number, dropUpTo: Zxid): Step[] {
     assert(dropUpTo <= zxid, 'a snapshot replaces the log up to its own zxid at most')
     if (written.generation !== this.#generation || zxid <= this.#state.base || zxid > this.last) {
-      return [{ kind: 'sweep', serial: this.#state.snapshotSerial, zxid: this.#state.base }]
+      return this.planSweep()
     }
     let logFrom = this.#state.logFrom
     for (let batch = this.#batches[this.#firstBatch]; batch !== undefined && batch.last <= dropUpTo; ) {
@@ -255,6 +255,11 @@ export class Layout {
       { kind: 'forget', zxid: logFrom },
       { kind: 'sweep', serial: written.serial, zxid },
     ]
+  }
+
+  /** Deletes the chunks of all snapshots but the current one. */
+  planSweep(): Step[] {
+    return [{ kind: 'sweep', serial: this.#state.snapshotSerial, zxid: this.#state.base }]
   }
 
   #changeState(change: Partial<StateRecord>): void {

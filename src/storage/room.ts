@@ -1,8 +1,17 @@
-// Finds out whether the browser has room for a copy of the tree.
+// Measures how much more this site may store. Chromium reports its true usage, but a fictitious
+// quota, to prevent fingerprinting. So only an allocation proves that there is room.
 import { swallow } from '../base/debug.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
+/** How long an allocation counts as proof of the quota, in milliseconds. */
+const PROVEN_MS = 10_000
+/** A measurement gives up after this many milliseconds, because a frozen tab may hold its lock. */
+const ANSWER_MS = 3000
+/** After a refusal, the next allocation has this fraction of the size. */
+const STEP = 0.8
+/** Less than this many bytes counts as no room. */
+const SMALLEST = 250_000
 
 /**
  * True if the browser has refused a write for lack of space. A worker reports that only as text.
@@ -10,30 +19,66 @@ const PROBE_FOLDER = 'tabkeeper-space'
 export const isOutOfSpace = (error: unknown): boolean => String(error).includes('QuotaExceededError')
 
 export const estimate = async (): Promise<StorageEstimate> =>
-  (await navigator.storage?.estimate?.().catch(swallow())) ?? {}
+  (await globalThis.navigator?.storage?.estimate?.().catch(swallow())) ?? {}
+
+/** A lower bound of the quota in bytes, and until when it holds. */
+let proven = { quota: 0, until: 0 }
 
 /**
- * Chromium reports a fictitious quota to prevent fingerprinting, so only an allocation is proof.
- * Where files cannot be written, the reported quota decides. This never rejects.
+ * Resolves with a lower bound of the free bytes. It is `wanted` or more if so many are free, and 0
+ * may stand for anything below `least`. Where files cannot be written, the reported quota decides.
+ * This never rejects.
  */
-export async function hasRoom(bytes: number): Promise<boolean> {
-  const { usage = 0, quota = Number.POSITIVE_INFINITY } = await estimate()
-  return bytes <= quota - usage && !(await allocate(bytes).catch(isOutOfSpace))
+export function freeSpace(wanted: number, least: number = SMALLEST): Promise<number> {
+  let reported = Number.POSITIVE_INFINITY
+  const signal = AbortSignal.timeout(ANSWER_MS)
+  const measure = async (): Promise<number> => {
+    const { usage = 0, quota = reported } = await estimate()
+    reported = Math.max(0, quota - usage)
+    const known = performance.now() < proven.until ? Math.min(reported, proven.quota - usage) : 0
+    return known >= wanted ? known : allocate(wanted, least, reported)
+  }
+  // The lock keeps one tab's allocation out of another tab's measurement.
+  const locked = async (): Promise<number> => navigator.locks.request(PROBE_FOLDER, { signal }, measure)
+  return new Promise((resolve) => {
+    signal.onabort = () => resolve(reported)
+    locked().then(resolve, () => resolve(reported))
+  })
+}
+
+export const hasRoom = async (bytes: number): Promise<boolean> => (await freeSpace(bytes, bytes)) >= bytes
+
+/** Deletes the allocation, which stays if the browser is killed during a measurement. */
+export async function removeProbe(): Promise<void> {
+  const root = await navigator.storage.getDirectory()
+  await root.removeEntry(PROBE_FOLDER, { recursive: true }).catch(swallow())
 }
 
 /**
- * Allocates a file of this size, and deletes it. Unlike IndexedDB, that frees the space instantly.
+ * Allocates ever smaller files, and returns the first size that fits. That writes nothing, and
+ * unlike IndexedDB it frees the space instantly. The first file is larger than wanted, so that the
+ * next measurements need none.
  */
-async function allocate(bytes: number): Promise<void> {
+async function allocate(wanted: number, least: number, most: number): Promise<number> {
+  await removeProbe()
+  const { usage = 0 } = await estimate()
   const root = await navigator.storage.getDirectory()
-  await navigator.locks.request(PROBE_FOLDER, async () => {
-    try {
-      const folder = await root.getDirectoryHandle(PROBE_FOLDER, { create: true })
-      const file = await folder.getFileHandle('probe', { create: true })
-      const stream = await keepReachable(file, () => file.createWritable())
-      await stream.truncate(bytes).finally(() => stream.abort().catch(swallow()))
-    } finally {
-      await root.removeEntry(PROBE_FOLDER, { recursive: true }).catch(swallow())
+  proven = { quota: 0, until: 0 }
+  try {
+    for (let bytes = Math.min(most, 2 * wanted); bytes >= least; bytes = bytes > wanted ? wanted : bytes * STEP) {
+      try {
+        const folder = await root.getDirectoryHandle(PROBE_FOLDER, { create: true })
+        const file = await folder.getFileHandle('probe', { create: true })
+        const stream = await keepReachable(file, () => file.createWritable())
+        await stream.truncate(Math.ceil(bytes)).finally(() => stream.abort().catch(swallow()))
+        proven = { quota: usage + bytes, until: performance.now() + PROVEN_MS }
+        return bytes
+      } catch (error) {
+        if (!isOutOfSpace(error)) throw error
+      }
     }
-  })
+    return 0
+  } finally {
+    await removeProbe()
+  }
 }

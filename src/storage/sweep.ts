@@ -2,6 +2,7 @@ import { isWebKit } from '../base/engine.ts'
 import type { IdentityCandidate } from './choose.ts'
 import type { ClaimOptions } from './claim.ts'
 import { claimedAt } from './incarnation.ts'
+import type { LogPosition } from './txn-log.ts'
 
 const WEEK_MS = 7 * 24 * 3600 * 1000
 
@@ -19,7 +20,7 @@ const WEEK_MS = 7 * 24 * 3600 * 1000
  * `wall` is in milliseconds since 1970.
  */
 export function unneededLogs(
-  chosen: IdentityCandidate,
+  chosen: LogPosition & Pick<IdentityCandidate, 'local'>,
   candidates: readonly IdentityCandidate[],
   votersOf: ClaimOptions['votersOf'],
   wall: number,

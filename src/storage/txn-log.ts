@@ -53,9 +53,12 @@ export interface Recovered {
   readonly committed: Zxid
   /**
    * True if the log's files are a copy, such as a restored backup, that was made since the log was
-   * last open. Only file-based logs detect that.
+   * last open, or may lack its last entries for another reason. The replica then gives others with
+   * a longer log time to appear before it leads.
    */
   readonly copied?: boolean
+  /** True if the log's journal was deleted, and the replica continues without it. */
+  readonly lostJournal?: boolean
   /** Set only in the log of the replica that forked this ensemble from another one. */
   readonly forkedFrom?: Ancestry
 }
@@ -73,6 +76,14 @@ export const committedOf = (stored: Zxid, { base, entries }: Pick<Recovered, 'ba
  * which generation belongs to the log; 0 for none. See docs/protocol.md, "The journal".
  */
 export type StoredChange = DurableChange | { readonly kind: 'journal'; readonly generation: number }
+
+/** How far a log has come. `config` is its newest configuration record. */
+export interface LogPosition {
+  readonly config: Entry | null
+  readonly currentEpoch: number
+  readonly last: Zxid
+  readonly committed: Zxid
+}
 
 /** Throws `UpdateNeeded` if this version does not know the log's format. */
 export type DemandReadable = (log: Pick<Recovered, 'baseConfig' | 'entries'>) => void
@@ -108,15 +119,21 @@ export interface TxnLog {
    * Also drops the log up to and including `dropUpTo` (≤ `zxid`), except for entries that are
    * stored in one batch with later ones. The snapshot is discarded if the log was truncated or
    * replaced meanwhile, or already has this snapshot or a later one. The acknowledgements of
-   * proposals do not wait for a snapshot.
+   * proposals do not wait for a snapshot. If it does not fit, this may reject with `QuotaExceeded`,
+   * and the log then remains usable.
    *
    * On a real disk each chunk is requested only after the previous one is written, so that a large
    * snapshot does not block the log. `chunks` must therefore keep yielding the state at `zxid`
    * while the replica applies further entries.
    */
   saveSnapshot(zxid: Zxid, config: Entry | null, chunks: Iterable<Uint8Array>, dropUpTo: Zxid): Promise<number>
-  /** Resolves with false if so many more bytes would not fit. Never rejects. */
-  readonly hasRoom?: (bytes: number) => Promise<boolean>
+  /**
+   * Resolves with a lower bound of the free bytes, which is `wanted` or more if so many are free.
+   * Never rejects. A log without this method counts as unlimited.
+   */
+  readonly freeSpace?: (wanted: number) => Promise<number>
+  /** Deletes the logs of closed tabs that a log at this position makes unnecessary. */
+  deleteUnneeded?: (position: LogPosition) => Promise<void>
   /**
    * Stores a backup copy of the tree at `zxid`, separately from the log, so that it outlives the
    * log. Resolves when it is on disk.

@@ -16,6 +16,7 @@ import { isAfter } from '../jute/numbers.ts'
 import { decodeRequest, type Request } from '../jute/protocol.ts'
 import { DecodeError } from '../jute/reader.ts'
 import type { TreeTxn, Txn, TxnBody } from '../jute/txns.ts'
+import { type Admit, growthOf } from './growth.ts'
 import { Overlay } from './overlay.ts'
 import { ownerKind } from './owner.ts'
 import { noteRemoval, type OpContext, PrepareError, type PrepareOptions, prepareOp } from './prepare-op.ts'
@@ -46,9 +47,9 @@ export class Preparer {
   /**
    * Returns the txn for an encoded request. `time` is its timestamp, in milliseconds since 1970.
    */
-  prepare(zxid: Zxid, bytes: Uint8Array, time: number): Txn {
+  prepare(zxid: Zxid, bytes: Uint8Array, time: number, admit?: Admit): Txn {
     try {
-      return this.#toTxn(zxid, decodeLeaderRequest(bytes), time)
+      return this.#toTxn(zxid, decodeLeaderRequest(bytes), time, admit)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       return {
@@ -62,15 +63,15 @@ export class Preparer {
     }
   }
 
-  #toTxn(zxid: Zxid, request: LeaderRequest, time: number): Txn {
-    if (request.kind === 'client') return this.#clientToTxn(zxid, request, time)
+  #toTxn(zxid: Zxid, request: LeaderRequest, time: number, admit?: Admit): Txn {
+    if (request.kind === 'client') return this.#clientToTxn(zxid, request, time, admit)
     const session = request.kind === 'reap' ? NO_SESSION : request.session
     const origin = 'origin' in request ? request.origin : 0
     const body = this.#guarded(() => this.#internal(zxid, request))
     return { session, cxid: 0, origin, time, repliesRead: null, body }
   }
 
-  #clientToTxn(zxid: Zxid, request: Extract<LeaderRequest, { kind: 'client' }>, time: number): Txn {
+  #clientToTxn(zxid: Zxid, request: Extract<LeaderRequest, { kind: 'client' }>, time: number, admit?: Admit): Txn {
     const { session, origin, identities } = request
     const packet = decoded(request.packet)
     const cxid = packet?.xid ?? 0
@@ -89,6 +90,8 @@ export class Preparer {
       if (before === 'again') return { session, cxid, origin, time, repliesRead, body: { kind: 'again' } }
       this.#overlay.pendingNumbers.add(zxid, session, cxid)
     }
+    if (admit?.(request.packet.length, () => growthOf(packet.request, this.#state.tree)) === false)
+      return { session, cxid, origin, time, repliesRead, body: refusal(ERROR_CODES.QuotaExceeded) }
     const context = {
       state: this.#state,
       overlay: this.#overlay,

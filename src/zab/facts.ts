@@ -86,6 +86,8 @@ export type Fact =
    * what it has batched.
    */
   | { readonly kind: 'turnEnded' }
+  /** The disk has no room for further entries, so the next leader must send a snapshot. */
+  | { readonly kind: 'snapshotWanted' }
 
 /** What a peer reports about itself in the handshake of a link. */
 export interface PeerAbout {

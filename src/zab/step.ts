@@ -109,6 +109,9 @@ export function step(peer: Peer, fact: Fact): Order[] {
     case 'reconfigRequested':
       onReconfigRequested(peer, fact.tag, fact.voters, orders)
       break
+    case 'snapshotWanted':
+      peer.snapshotWanted = true
+      break
     case 'visibilityChanged':
       onVisibilityChanged(peer, fact.hidden)
       break

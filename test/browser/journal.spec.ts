@@ -193,3 +193,29 @@ test('a new tab takes a spare journal only if that is old enough, and `forget` d
   await first.evaluate(() => window.tabkeeper.Keeper.forget({ ensemble: 'spares', force: true }))
   expect(await journals(first)).toEqual([])
 })
+
+for (const count of [1, 3]) {
+  test(`a page opens after the application has deleted the journals of ${count} tabs${count > 1 ? ' @slow' : ''}`, async ({
+    profile,
+  }) => {
+    test.setTimeout(120_000)
+    const [writer] = (await journaled(profile, 'emptied', count)) as [Page]
+    await expect.poll(async () => Math.max(...(await journals(writer))), { timeout: 15_000 }).toBe(EMPTY_BYTES)
+    await profile.restart()
+    const [page] = (await profile.tabs(1)) as [Page]
+    const notices = await page.evaluate(async () => {
+      const root = await navigator.storage.getDirectory()
+      for await (const [name] of root as unknown as AsyncIterable<[string]>)
+        await root.removeEntry(name, { recursive: true })
+      const told: string[] = []
+      window.keeper = await window.tabkeeper.Keeper.open({
+        ensemble: 'emptied',
+        onNotice: ({ message }) => told.push(message),
+      })
+      await window.keeper.create('/later')
+      return told
+    })
+    expect(notices).toContainEqual(expect.stringContaining('the last writes and the files of tasks may be lost'))
+    expect(await childrenOf(page, '/')).toEqual(['kept', 'later', 'zookeeper'])
+  })
+}

@@ -7,10 +7,11 @@ const HOST = '127.0.0.1'
 const stateOf = ({ page }: Puppet) => page.evaluate(() => window.keeper.state)
 const toldOf = ({ page }: Puppet) => page.evaluate(() => window.told)
 
-async function voters(puppets: Puppets, ensemble: string, count: number): Promise<Puppet[]> {
+async function voters(puppets: Puppets, ensemble: string, count: number, prepare = () => {}): Promise<Puppet[]> {
   const tabs: Puppet[] = []
   for (let i = 0; i < count; i++) {
     const tab = await puppets.open()
+    await tab.page.evaluate(prepare)
     await openKeeper(tab, ensemble)
     tabs.push(tab)
   }
@@ -50,9 +51,19 @@ test.beforeEach(async ({ server }) => {
 })
 test.afterEach(() => puppets.end())
 
+/** Keeps the page's workers from measuring the space, so that the disk fills without warning. */
+function blindWorkers(): void {
+  window.Worker = class extends Worker {
+    constructor(url: string | URL, options?: WorkerOptions) {
+      const code = `import '${url}'; delete FileSystemFileHandle.prototype.createWritable; delete StorageManager.prototype.estimate`
+      super(URL.createObjectURL(new Blob([code], { type: 'text/javascript' })), options)
+    }
+  }
+}
+
 test('full disk: a majority stops and reports it, loses no acked write, and resumes with space', async () => {
   test.setTimeout(150_000)
-  const tabs = await voters(puppets, 'full', 3)
+  const tabs = await voters(puppets, 'full', 3, blindWorkers)
   const [writer] = tabs as [Puppet, Puppet, Puppet]
   await create(writer, '/w')
   const session = await writer.page.createCDPSession()

@@ -8,7 +8,7 @@ import { witnessRun } from './witness/witness-run.ts'
 /**
  * The ways to play a seed: a timed life with the smallest state machine; the same with journals
  * from the beginning; one with the product's server and clients; one with a member that lies; one
- * with a task queue; browsers that keep files of tasks; jobs; unequal devices;
+ * with a task queue; browsers that keep files of tasks; jobs; unequal devices; a full quota;
  * disks that are restored from backups;
  * people who open and close pages; a signaling server with the only vote; a change of the secret;
  * and an untimed walk.
@@ -23,6 +23,7 @@ export const HARNESSES = [
   'files',
   'jobs',
   'devices',
+  'space',
   'restored',
   'visits',
   'witness',
@@ -75,6 +76,7 @@ export const TASK_RUNS = {
   files: async (seed: number) => new (await import('./files/run.ts')).FilesRun(seed).live(),
   jobs: async (seed: number) => new (await import('./jobs/run.ts')).JobsRun(seed).live(),
   devices: async (seed: number) => (await import('./devices/run.ts')).runDevices(seed),
+  space: async (seed: number) => new (await import('./space/run.ts')).SpaceRun(seed).live(),
 }
 
 export const isTaskHarness = (harness: Harness): harness is keyof typeof TASK_RUNS => harness in TASK_RUNS

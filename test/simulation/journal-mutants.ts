@@ -88,7 +88,13 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'storage/journaled-log',
-    edits: [edit('journal', 'if (file === null) return tail(true)', 'if (file === null) return tail(false)')],
+    edits: [
+      edit(
+        'journal',
+        'if (file === null) return { ...tail(true), isMissing: true }',
+        'if (file === null) return tail(false)',
+      ),
+    ],
   },
   {
     name: 'journal-unknown-to-others',

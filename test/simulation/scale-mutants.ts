@@ -12,12 +12,28 @@ const shownBy = (test: string, name: string, why: string, file: string, find: st
 /** Mutants of the rules for large values, many queues and numbers that run out. */
 export const SCALE_MUTANTS: readonly Mutant[] = [
   shownBy(
-    'replica/disk',
+    'replica/compaction',
     'log-not-cut-by-size',
     'large values that are written often fill the disk, because only the number of entries counts',
-    'replica/disk',
+    'replica/compaction',
     'isLong || isLarge',
     'isLong',
+  ),
+  shownBy(
+    'replica/full-disk',
+    'writes-take-the-reserve',
+    'growing writes fill the disk, and nothing can be deleted any more',
+    'replica/space',
+    '(gate.ahead + bytes) - this.reserve',
+    '(gate.ahead + bytes)',
+  ),
+  shownBy(
+    'replica/full-disk',
+    'resent-write-refused',
+    'a write that was executed fails with QuotaExceeded when it is resent',
+    'sessions/clients',
+    'resentUpTo !== undefined && !isAfter(xid, resentUpTo)',
+    'false',
   ),
   shownBy(
     'tree/prepare',

@@ -14,6 +14,7 @@ const PORTION: Record<Harness, number> = {
   files: 5,
   jobs: 5,
   devices: 5,
+  space: 5,
   restored: 20,
   visits: 20,
   witness: 20,

@@ -47,6 +47,8 @@ const REFUSED_PAUSE_MS = 15_000
  * this ensemble (`one`) or of the whole server (`all`) is almost reached.
  */
 export class Compactor {
+  /** True if the last `check` came too early. It must be repeated even if nothing is written. */
+  hasSkipped = false
   readonly #log: SealedLog
   readonly #parts: CompactorParts
   readonly #gainBytes: number
@@ -93,7 +95,9 @@ export class Compactor {
   async check(end: string, mayExtend: boolean): Promise<string> {
     const log = this.#log
     const { snapshots, slot, now } = this.#parts
-    if (this.#state !== 'idle' || (now() < this.#due.at && log.bytes < this.#due.bytes)) return end
+    const mustWait = this.#state !== 'idle' || (now() < this.#due.at && log.bytes < this.#due.bytes)
+    this.hasSkipped = mustWait
+    if (mustWait) return end
     // If even an empty snapshot would not free enough space, skip the call that estimates the real
     // size.
     if (!this.#isWorth(0)) return end

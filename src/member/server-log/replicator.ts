@@ -1,5 +1,6 @@
 import { backoff } from '../../base/backoff.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import { serverLogs } from '../../base/server-logs.ts'
 import { isWitness } from '../../base/witness-id.ts'
 import type { StateChange } from '../../replica/api.ts'
 import type { ServerLogReplica } from '../../replica/server-log/server-log-sync.ts'
@@ -203,6 +204,9 @@ export class LogReplicator {
     const silence = (this.#voter === null ? SILENCE_MS : VOTE_SILENCE_MS) + SILENT_ROUND_TRIPS * servers.roundTrip
     for (const { state } of this.#servers.values())
       if (state.name !== 'waiting' && now - (state.activity.waitsSince ?? now) > silence) state.close()
+    // A server that is unreachable now may store logs, too.
+    if (servers.keepers.length > 0 || servers.greeting || servers.status.some(({ open }) => !open)) serverLogs.add(this)
+    else serverLogs.delete(this)
     if (this.#does === 'nothing') return
     // If a server has the vote, connect without delay: no election succeeds without it, and it
     // reports whether another page leads.
@@ -225,6 +229,7 @@ export class LogReplicator {
   }
 
   close(): void {
+    serverLogs.delete(this)
     this.#does = 'nothing'
     for (const { state } of this.#servers.values()) if (state.name !== 'waiting') state.close()
     this.#servers.clear()

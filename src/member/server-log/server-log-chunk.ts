@@ -37,7 +37,8 @@ const ENVIRONMENT: Environment = {
   now: () => performance.now(),
   wait: (ms) =>
     new Promise((resolve) => {
-      setTimeout(resolve, ms)
+      // In Node, this timer must not keep the process alive after its replica has closed.
+      Object(setTimeout(resolve, ms)).unref?.()
     }),
 }
 
@@ -128,11 +129,12 @@ export async function writeLog(
         // The `true` lets a compaction append missing committed entries first.
         if (end !== null && !needsSnapshot) end = await compactor.check(end, true)
         next = replica.nextRecord(end, needsSnapshot || compactor.takeAppendRequest())
-      }
+      } else if (compactor.hasSkipped && end !== null) end = await compactor.check(end, false)
+      const wakesUp = vote !== undefined || compactor.hasSkipped
       // Stop waiting if the connection closes: the server may come back with an older log.
-      const record = await log.life.within(vote === undefined ? next : Promise.race([next, wait(OFFER_EVERY_MS)]))
-      // Undefined means that it is time to offer the vote, and null that the replica no longer
-      // leads.
+      const record = await log.life.within(wakesUp ? Promise.race([next, wait(OFFER_EVERY_MS)]) : next)
+      // Undefined means that it is time to offer the vote or to compact, and null that the replica
+      // no longer leads.
       if (record === undefined) continue
       next = null
       if (record === null) return

@@ -26,7 +26,7 @@ export interface FilesContext {
   readonly former: EnsembleId | undefined
   /** The random id of the browser profile. */
   readonly browser: string
-  readonly replica: Pick<RunningReplica, 'clientConnected' | 'answerOffline' | 'tabBuilds'>
+  readonly replica: Pick<RunningReplica, 'clientConnected' | 'answerOffline' | 'tabBuilds' | 'reserve'>
   /** Sends an event to the page. */
   readonly post: (event: WorkerEvent) => void
 }

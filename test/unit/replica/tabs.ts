@@ -28,9 +28,16 @@ export class Tab {
   replica: Replica
   ended = false
   readonly #time: VirtualTime
+  readonly #openLog: (disk: MemoryDisk) => MemoryTxnLog
   readonly #more: Partial<ConstructorParameters<typeof Replica>[0]>
 
-  constructor(time: VirtualTime, id: number, more: Partial<ConstructorParameters<typeof Replica>[0]> = {}) {
+  constructor(
+    time: VirtualTime,
+    id: number,
+    more: Partial<ConstructorParameters<typeof Replica>[0]> = {},
+    openLog = (disk: MemoryDisk): MemoryTxnLog => new MemoryTxnLog(disk),
+  ) {
+    this.#openLog = openLog
     this.id = id as ReplicaId
     this.browser = more.browser ?? `browser ${id}`
     this.#time = time
@@ -44,7 +51,7 @@ export class Tab {
   }
 
   #open(): Replica {
-    const log = new MemoryTxnLog(this.disk)
+    const log = this.#openLog(this.disk)
     this.ended = false
     const replica = new Replica({
       log,

@@ -34,6 +34,7 @@ function log(id: number, { ensemble = ENSEMBLE, days = 0, ...shape }: Shape): Id
     config: config(5, '1'),
     voter: false,
     forked: false,
+    demoted: false,
     unused: false,
     incarnation: nextIncarnation(0, NOW - days * DAY),
     release: () => undefined,

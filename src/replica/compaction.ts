@@ -1,0 +1,165 @@
+import { swallow } from '../base/debug.ts'
+import { hasCode } from '../base/errors.ts'
+import { LIMITS } from '../base/limits.ts'
+import type { ReplicaServer } from '../sessions/orders.ts'
+import { bytesOfCopy } from '../storage/copy-size.ts'
+import type { TxnLog } from '../storage/txn-log.ts'
+import { type Entry, entryBytes } from '../zab/entry.ts'
+import { configEntryAt, lastZxid } from '../zab/history.ts'
+import type { Peer } from '../zab/peer.ts'
+import { restoring } from '../zab/writes.ts'
+import { type Space, siblingsOf } from './space.ts'
+
+/**
+ * The next snapshot is due after at least this many log entries for each chunk of the last
+ * snapshot. A chunk holds a few thousand znodes. So a larger tree is saved less often, and writing
+ * snapshots costs at most a few times as much as writing the log.
+ */
+const ENTRIES_PER_CHUNK = 250
+/**
+ * A snapshot is also due once the log has grown by this many bytes, or by the last snapshot's size
+ * if that is larger. Otherwise frequently written values would fill the disk, and the next start
+ * would read them all. A longer log would not help other replicas, because a leader sends a
+ * snapshot to a replica that is further behind.
+ */
+const LOG_BYTES: number = LIMITS.historyBytesMax
+
+/** The approximate size of a znode in a snapshot, without its data. */
+const NODE_BYTES = 110
+/** A snapshot that is not due otherwise must free this many bytes, or a tenth on a full disk. */
+const GAIN_BYTES = 2_000_000
+/** How often the garbage is estimated, in milliseconds. */
+const LOOK_MS = 2000
+/**
+ * If their snapshots do not fit together, a browser's tabs take turns of this many milliseconds.
+ */
+const TURN_MS = 1000
+/** The pause after a snapshot that did not fit after all, in milliseconds. */
+const POSTPONE_MS = 10_000
+/**
+ * When space is wanted, the logs of closed tabs are deleted three times at this interval in
+ * milliseconds, because such a tab may still have its vote at first.
+ */
+const SWEEP_MS = 20_000
+
+export interface CompactionParts {
+  readonly log: TxnLog
+  readonly server: ReplicaServer
+  readonly peer: Peer
+  readonly space: Space
+  /** The number of entries after which a snapshot of a small tree is due. */
+  readonly every: number
+  readonly wall: () => number
+  readonly onFailure: (error: unknown) => void
+}
+
+/**
+ * Decides when a snapshot replaces the log. That frees the log's *garbage*: the bytes of data that
+ * was overwritten or deleted. The replica continues meanwhile, and no ack waits for a snapshot.
+ */
+export class Compaction {
+  readonly #parts: CompactionParts
+  /** How many entries were applied since the last snapshot began, and their size. */
+  #entries = 0
+  #bytes = 0
+  /** The last snapshot's number of chunks, and its size in bytes. */
+  #chunks = 0
+  #snapshotBytes = 0
+  /** When the garbage was last estimated, and `#bytes` at that time. */
+  #looked = { at: 0, bytes: 0 }
+  #isWasteful = false
+  /** No snapshot begins before this time. It is infinite while one is written. */
+  #notBefore = 0
+  #sweepsLeft = 0
+  #sweepAt = 0
+
+  constructor(parts: CompactionParts) {
+    this.#parts = parts
+  }
+
+  /** Must be called when the tree was restored from this snapshot. */
+  restored(chunks: readonly Uint8Array[]): void {
+    this.#chunks = chunks.length
+    this.#snapshotBytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
+  }
+
+  delivered(entries: readonly Entry[]): void {
+    this.#entries += entries.length
+    for (const entry of entries) this.#bytes += entryBytes(entry)
+  }
+
+  /** Starts a snapshot if one is due. One that does not fit is postponed. */
+  turnEnded(now: number): void {
+    const { log, server, peer, space, every, onFailure } = this.#parts
+    if (now < this.#notBefore) return
+    if (now - this.#looked.at >= LOOK_MS || this.#bytes - this.#looked.bytes > GAIN_BYTES / 2) this.#look(now)
+    const isLong = this.#entries >= Math.max(every, this.#chunks * ENTRIES_PER_CHUNK)
+    const isLarge = this.#bytes >= Math.max(LOG_BYTES, this.#chunks * LIMITS.snapshotChunkBytes)
+    if (!(isLong || isLarge || this.#isWasteful) || restoring(peer) || !space.measureIfOlder(LOOK_MS)) return
+    if (!this.#fits()) {
+      this.#notBefore = now + TURN_MS / 4
+      return
+    }
+    const { delivered } = peer
+    const entries = this.#entries
+    const bytes = this.#bytes
+    const live = this.#liveBytes()
+    this.#notBefore = Number.POSITIVE_INFINITY
+    log.saveSnapshot(delivered, configEntryAt(peer.history, delivered), server.snapshot(), delivered).then(
+      (chunks) => {
+        this.#chunks = chunks
+        this.#snapshotBytes = live
+        this.#entries -= entries
+        this.#bytes -= bytes
+        this.#looked.bytes -= bytes
+        this.#isWasteful = false
+        this.#notBefore = 0
+        space.measureIfOlder(0)
+      },
+      (error: unknown) => {
+        if (hasCode(error, 'QuotaExceeded')) this.#notBefore = now + POSTPONE_MS
+        else onFailure(error)
+      },
+    )
+  }
+
+  #liveBytes(): number {
+    const { znodes, dataBytes } = this.#parts.server.status()
+    return dataBytes + NODE_BYTES * znodes
+  }
+
+  #look(now: number): void {
+    const { space } = this.#parts
+    const isQuiet = this.#bytes - this.#looked.bytes < GAIN_BYTES / 100
+    const live = this.#liveBytes()
+    const garbage = this.#snapshotBytes + this.#bytes - live
+    this.#looked = { at: now, bytes: this.#bytes }
+    const isMostlyGarbage = garbage > Math.max(3 * live, isQuiet ? GAIN_BYTES : LOG_BYTES)
+    // Where space is limited, the log is compacted while a snapshot still fits.
+    const gain = Math.max(live / 4, space.isShort ? GAIN_BYTES / 10 : GAIN_BYTES)
+    this.#isWasteful = this.#entries > 0 && (isMostlyGarbage || (Number.isFinite(space.free) && garbage > gain))
+    if ((isMostlyGarbage && isQuiet) || space.isShort || this.#snapshotBytes > 4 * live + GAIN_BYTES)
+      this.#sweepsLeft = 3
+    if (this.#sweepsLeft > 0 && now >= this.#sweepAt) this.#sweep(now)
+  }
+
+  #sweep(now: number): void {
+    const { log, peer } = this.#parts
+    const { history, committed, durable, role } = peer
+    // A replica without a leader may have to adopt those logs.
+    if (role.kind === 'looking') return
+    this.#sweepsLeft--
+    this.#sweepAt = now + SWEEP_MS
+    const config = configEntryAt(history, lastZxid(history))
+    log.deleteUnneeded?.({ config, committed, currentEpoch: durable.currentEpoch, last: durable.zxid }).catch(swallow())
+  }
+
+  #fits(): boolean {
+    const { server, peer, space, wall } = this.#parts
+    const size = bytesOfCopy(server.status())
+    if (space.free >= space.logs * size) return true
+    const siblings = siblingsOf(peer)
+    const turn = Math.floor(wall() / TURN_MS) % (siblings.length + 1)
+    return space.free >= size && turn === siblings.filter((id) => id < peer.options.id).length
+  }
+}

@@ -1,0 +1,37 @@
+// Decides how a log continues whose journal was deleted, as when an application empties the origin
+// private file system. The log may lack acknowledged entries, so its replica is normally demoted.
+// But a demoted replica needs a quorum of others to readmit it, and there may never be one.
+import { swallow } from '../base/debug.ts'
+import type { ReplicaId } from '../base/ids.ts'
+import { decodeConfig, isVoter, votersOf } from '../zab/membership.ts'
+import { hasQuorum } from '../zab/quorum.ts'
+import type { JournalFiles } from './journal-files.ts'
+import type { Recovered } from './txn-log.ts'
+
+/**
+ * Returns the log as its replica continues with it, or null if the replica must be demoted.
+ * `stored` lists the replicas that have a log in this browser. With `isShared`, the ensemble may
+ * have logs elsewhere.
+ */
+export async function withoutJournal(
+  log: Recovered,
+  stored: readonly ReplicaId[],
+  journals: JournalFiles,
+  isShared: boolean,
+): Promise<Recovered | null> {
+  // A journal holds only txns, so the log still has its newest configuration.
+  const record = log.entries.findLast(({ kind }) => kind === 'config') ?? log.baseConfig
+  if (record === null) return null
+  const config = decodeConfig(record.bytes)
+  // No quorum has counted on the entries that follow a configuration without this replica.
+  if (!isVoter(config, log.replica)) return record.zxid <= log.committed ? { ...log, lostJournal: true } : null
+  const intact = new Set<ReplicaId>()
+  for (const replica of votersOf(config)) {
+    const isHere = stored.includes(replica)
+    // Some browsers refuse to read a journal that is in use.
+    if (!isHere || (await journals.read({ ensemble: log.ensemble, replica }).catch(swallow())) !== null)
+      intact.add(replica)
+  }
+  if (hasQuorum(config, (id) => intact.has(id))) return null
+  return { ...log, lostJournal: true, copied: isShared || stored.length > 1 }
+}

@@ -1,0 +1,38 @@
+// Classifies writes by their need for space, so that a nearly full disk can refuse some of them.
+import type { MultiOp } from '../jute/multi.ts'
+import { CREATE_FLAGS } from '../jute/opcodes.ts'
+import type { Request } from '../jute/protocol.ts'
+import type { ZnodeTree } from './tree.ts'
+
+/**
+ * A `neutral` write adds no lasting data: it creates ephemeral or empty nodes, or replaces data by
+ * about as much. A page needs such writes to start its workers and to take locks.
+ */
+export type Growth = 'deleting' | 'neutral' | 'growing'
+
+/** Decides whether a write of so many bytes fits. It calls `growth` only if space is short. */
+export type Admit = (bytes: number, growth: () => Growth) => boolean
+
+/** The bytes that a neutral write may add to a node, and that its ephemeral nodes may have. */
+const NEUTRAL_BYTES = 64
+const EPHEMERAL_BYTES = 4096
+
+export function growthOf(request: Request, tree: ZnodeTree): Growth {
+  const ops: readonly (Request | MultiOp)[] = request.kind === 'multi' ? request.ops : [request]
+  let addedNodes = 0
+  let hasData = false
+  for (const op of ops) {
+    if (op.kind === 'delete' || op.kind === 'closeSession') addedNodes--
+    if (!('data' in op)) continue
+    const bytes = op.data?.length ?? 0
+    const node = tree.get(op.path)
+    let most = node === undefined ? 0 : (node.data?.length ?? 0) + NEUTRAL_BYTES
+    if ('flags' in op) {
+      addedNodes++
+      if (op.flags === CREATE_FLAGS.ephemeral || op.flags === CREATE_FLAGS.ephemeralSequential) most = EPHEMERAL_BYTES
+    }
+    if (bytes > most) return 'growing'
+    hasData ||= bytes > 0
+  }
+  return addedNodes < 0 && !hasData ? 'deleting' : 'neutral'
+}

@@ -1,0 +1,100 @@
+import { expect, test } from 'vitest'
+import { Client } from '../../../src/client/client.ts'
+import { memoryPipe } from '../../../src/client/memory-pipe.ts'
+import { Quota } from '../../simulation/space/quota.ts'
+import { link, Tab } from './tabs.ts'
+import { during, VirtualTime } from './virtual-time.ts'
+
+const DATA = new Uint8Array(400_000)
+const codeOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => 'ok',
+    ({ code }) => code,
+  )
+
+async function stage(id = 1) {
+  const time = new VirtualTime()
+  const quota = new Quota(time, 10e6)
+  const tab = new Tab(time, id, {}, quota.openLog)
+  /** Creates nodes until one is refused or there are 30, and returns their paths. */
+  const fill = async (client: Client): Promise<string[]> => {
+    const paths: string[] = []
+    while (paths.length < 30 && (await during(time, codeOf(client.create(`/${paths.length}`, DATA)))) === 'ok')
+      paths.push(`/${paths.length}`)
+    return paths
+  }
+  return { time, quota, tab, fill }
+}
+
+test('a full disk refuses growing writes without a trace in the log, and allows locks and deletion', async () => {
+  const { time, tab, fill } = await stage()
+  const client = tab.client()
+  await during(time, client.create('/lock', 'me', { mode: 'ephemeral' }))
+  const paths = await fill(client)
+  const { last } = tab.disk
+  const calls = [
+    client.delete('/lock'),
+    client.create('/more', DATA),
+    client.create('/lock', 'me', { mode: 'ephemeral' }),
+  ]
+  expect(await during(time, Promise.all(calls.map(codeOf)))).toEqual(['ok', 'QuotaExceeded', 'ok'])
+  expect(tab.disk.last - last).toBe(2)
+  expect(tab.notices).toEqual([expect.stringMatching(/^DeviceFull: This browser/)])
+  await during(time, Promise.all(paths.map((path) => client.delete(path))))
+  await time.advance(5000)
+  expect(await fill(client)).toEqual(paths)
+})
+
+test('an application that only takes a lock causes no measurement', async () => {
+  const { time, tab, quota } = await stage()
+  await during(time, tab.client().create('/lock', 'me', { mode: 'ephemeral' }))
+  await time.advance(10_000)
+  expect(quota.measurements).toBe(0)
+})
+
+test('overwriting a value never fills the disk', async () => {
+  const { time, tab } = await stage()
+  const client = tab.client()
+  await during(time, client.create('/value', DATA))
+  for (let n = 0; n < 100; n++) await during(time, client.setData('/value', DATA))
+  expect(tab.notices).toEqual([])
+})
+
+test.each([
+  ['executed', 10e6, 3e6, 'ok'],
+  ['refused', 3e6, 10e6, 'QuotaExceeded'],
+])('a write that was %s keeps its outcome when it is resent', async (_, before, after, outcome) => {
+  const { time, tab, quota } = await stage()
+  let pipes = memoryPipe()
+  const connect = async () => {
+    pipes = memoryPipe()
+    tab.replica.clientConnected(pipes[1], { from: 'page', address: '' })
+    return pipes[0]
+  }
+  const client = Client.connect(connect, { clock: time, random: () => 0.5, sessionTimeout: 30_000, keptByHost: true })
+  await during(time, client.create('/old'))
+  quota.bytes = before
+  pipes[1].send = () => undefined
+  const calls = Promise.all([client.create('/new', DATA), client.delete('/old')].map(codeOf))
+  await time.advance(200)
+  quota.bytes = after
+  await time.advance(6000)
+  pipes[1].close()
+  expect(await during(time, calls)).toEqual([outcome, 'ok'])
+})
+
+test('a full device without a vote refuses no write of another, and recovers after a deletion there', async () => {
+  const { time, tab: phone, fill } = await stage(2)
+  const laptop = new Tab(time, 1)
+  await link(laptop, phone)
+  await time.advance(2000)
+  const client = laptop.client()
+  const paths = await fill(client)
+  expect([paths.length, phone.notices.at(-1)]).toEqual([30, expect.stringContaining('writes of other devices')])
+  await during(time, Promise.all(paths.map((path) => client.delete(path))))
+  phone.reopen()
+  await time.advance(200)
+  await link(laptop, phone)
+  await time.advance(6000)
+  expect(await during(time, codeOf(phone.client().create('/again', DATA)))).toBe('ok')
+})
