@@ -40,6 +40,15 @@ export interface MapOptions<Shared = unknown>
    */
   readonly readAhead?: number
   /**
+   * Whether results above 1 KiB become files once the job has about 16 MB of results, so that not
+   * every tab holds them. A signaling server stores no files, so such a result can only be read
+   * while a device that has it is open. The result of a run that calls `alsoCommit` never spills.
+   * `true` is refused together with `batches: false` or the queue's `valueBytesMax`.
+   *
+   * @defaultValue they do, unless a signaling server stores the log; then a warning is logged
+   */
+  readonly spillResults?: boolean
+  /**
    * Holds a screen wake lock until the job has ended or `signal` aborts, because workers may need
    * this page's files until then. Otherwise it behaves like {@link WorkerOptions.keepAwake}.
    *

@@ -4,7 +4,7 @@ import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { warn } from '../../client/known-options.ts'
-import { acrossSessions } from '../../recipes/across-sessions.ts'
+import { acrossSessions, forWrite } from '../../recipes/across-sessions.ts'
 import { untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull } from '../../recipes/nodes.ts'
 import type { Job } from '../job-types.ts'
@@ -39,7 +39,7 @@ export async function addJob<Out>(queue: QueueParts, name: string, plan: NewJob)
       throw error
     }
   }
-  const [key, firstLock] = await acrossSessions(context, open, signal)
+  const [key, firstLock] = await acrossSessions(forWrite(context), open, signal)
   // If `added` must wait for copies, this resolves with the node that shows that to other pages.
   const add = async (session: QueueContext): Promise<WriterLock | null> => {
     const lock = session.client === firstLock.client ? firstLock : lockIn(session)

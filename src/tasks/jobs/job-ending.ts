@@ -9,7 +9,7 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { headOf } from '../records/job-records.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { cancelledByHand } from '../transitions.ts'
-import { commit, ledgerDeletion, readHead, type StoredHead, taskIds, writeHead } from './job-nodes.ts'
+import { commit, type JobKey, ledgerDeletion, readHead, type StoredHead, taskIds, writeHead } from './job-nodes.ts'
 
 /** How many tasks are cancelled, deleted or retried concurrently. */
 export const CHANGED_TOGETHER = 256
@@ -65,6 +65,20 @@ export async function finishEnding(client: ZnodeClient, paths: QueuePaths, job: 
 export async function deleteOrphans(client: ZnodeClient, paths: QueuePaths, prefix: string): Promise<void> {
   for (let ids = await taskIds(client, paths, prefix); ids.length > 0; ids = await taskIds(client, paths, prefix)) {
     await endTasks(client, paths, ids, await deletion(client, paths), new Set())
+  }
+}
+
+/**
+ * Deletes a job where there is no room to set `ending`. The head goes last, so that the job can be
+ * found and deleted again if this page closes.
+ */
+export async function deleteUnmarked(client: ZnodeClient, paths: QueuePaths, { job, prefix }: JobKey): Promise<void> {
+  for (;;) {
+    await deleteOrphans(client, paths, prefix)
+    const stored = await readHead(client, paths, job)
+    if (stored?.prefix !== prefix) return
+    const { path, version } = stored
+    await commit(client, [{ op: 'delete', path, version }, ...(await ledgerDeletion(client, paths, prefix))])
   }
 }
 

@@ -32,6 +32,7 @@ import { JobLedger } from './job-ledger.ts'
 import { type JobKey, noJob, readHead, rewriteHead } from './job-nodes.ts'
 import { JobTracker } from './job-tracker.ts'
 import { strandedTasks } from './lost-inputs.ts'
+import { RoomWait } from './room-wait.ts'
 
 /** The parts of a TaskQueue that its jobs use. */
 export interface QueueParts {
@@ -79,6 +80,7 @@ export async function write(
   given: Omit<GuardedTask, 'dedup' | 'joinsSameId'>,
   value: OutgoingValue | null,
   signal: AbortSignal | undefined,
+  headroom = 0,
 ): Promise<void> {
   await capacity.untilAdmitted(given.id, signal)
   const task = { ...given, dedup: null, joinsSameId: true }
@@ -93,6 +95,7 @@ export async function write(
   await fileSubmitter.submit(withLabel, value, {
     context,
     signal,
+    headroom,
     hasConditions: !isItem,
     onHeadStart: copies.start,
   })
@@ -115,6 +118,7 @@ export class JobWriter {
   readonly #batcher: Batcher
   readonly #tracker: JobTracker
   readonly #ledger: JobLedger
+  readonly #room: RoomWait
   #isFollowing = false
   /** The head's version at the start. A cancellation changes it, and so refuses later writes. */
   #headVersion = 0
@@ -137,6 +141,7 @@ export class JobWriter {
       if (this.#isFollowing) parts.capacity.taskEnded()
     })
     this.#ledger = new JobLedger(parts.paths, key)
+    this.#room = new RoomWait({ ...parts, job: key.job, signal: this.#signal, follow: () => this.#followWorkers() })
   }
 
   /** Resolves when all inputs are stored, and their number is recorded in the head. */
@@ -246,9 +251,11 @@ export class JobWriter {
     }
   }
 
-  #followWorkers(): void {
+  #followWorkers(): JobTracker {
+    if (this.#isFollowing) return this.#tracker
     this.#isFollowing = true
     this.#tracker.follow(this.#signal, () => this.#news.wake()).catch((error: unknown) => this.#fail(error))
+    return this.#tracker
   }
 
   /** Warns if the workers are far behind. Resolves with the index at which to check again. */
@@ -317,8 +324,11 @@ export class JobWriter {
     const signal = AbortSignal.any([this.#signal])
     try {
       const record = withDigest({ ...plain, requires }, inputs.digest(first, count))
+      const bytes = items.reduce((sum, item) => sum + item.bytes, 0)
       await this.#ledger.record(first, count, (op) =>
-        write(this.#parts, { ...task, record, also: [op] }, value, signal),
+        this.#room.store(bytes, (headroom) =>
+          write(this.#parts, { ...task, record, also: [op] }, value, signal, headroom),
+        ),
       )
     } catch (error) {
       if (!isUnreadable(error)) throw error

@@ -6,7 +6,7 @@ import type { CallOptions } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
 import type { WrongNames } from '../../client/known-options.ts'
 import { limitConcurrency } from '../../files/limit-concurrency.ts'
-import { acrossSessions } from '../../recipes/across-sessions.ts'
+import { acrossSessions, forWrite } from '../../recipes/across-sessions.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import type { NodeData } from '../../recipes/nodes.ts'
@@ -21,11 +21,11 @@ import { markAwaited } from '../queue/wait-for-end.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { waitsForCopy } from '../records/copy-terms.ts'
-import { DELETED, doneByOf, entryOf, type JobState, parseRange } from '../records/job-records.ts'
+import { DELETED, doneByOf, entryOf, type JobState, parseRange, roomWaitPath } from '../records/job-records.ts'
 import { readRecord, type TaskRecord } from '../records/task-record.ts'
 import { JobIncompleteError, TaskCancelledError } from '../task-error.ts'
 import { hasFiles } from '../values/value.ts'
-import { CHANGED_TOGETHER, deleteOrphans, finishEnding } from './job-ending.ts'
+import { CHANGED_TOGETHER, deleteOrphans, deleteUnmarked, finishEnding } from './job-ending.ts'
 import { type JobKey, liveHead, rewriteHead, taskIds } from './job-nodes.ts'
 import { reasonOf } from './job-reason.ts'
 import { JobTracker } from './job-tracker.ts'
@@ -198,7 +198,9 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
 
   async report(): Promise<JobReport> {
     const tracker = await this.#read()
-    return { ...tracker.progress, reason: await reasonOf(this.#context, this.#paths, tracker) }
+    const reason = await reasonOf(this.#context, this.#paths, tracker)
+    const lacksRoom = (await readNode(this.#context.client, roomWaitPath(this.#paths.name, this.id))) !== null
+    return { ...tracker.progress, reason: lacksRoom ? `adding waits for room on the disk; ${reason}` : reason }
   }
 
   async *events(options: CallOptions = {}): AsyncGenerator<JobProgress, void, undefined> {
@@ -270,10 +272,11 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
 
   /** If the job was cancelled before, it keeps the earlier reason. */
   #end(ending: 'cancel' | 'delete', cancelled: string): Promise<void> {
-    return acrossSessions(this.#context, async ({ client }) => {
+    return acrossSessions(forWrite(this.#context), async ({ client }) => {
       await rewriteHead(client, this.#paths, this.key, (head) => ({ cancelled, ...head, ending })).catch(
-        (error: unknown) => {
-          if (ending === 'cancel' || !hasCode(error, 'NoNode')) throw error
+        async (error: unknown) => {
+          if (ending === 'cancel' || !hasCode(error, 'NoNode', 'QuotaExceeded')) throw error
+          if (error.code === 'QuotaExceeded') await deleteUnmarked(client, this.#paths, this.key)
         },
       )
       await finishEnding(client, this.#paths, this.id)

@@ -27,6 +27,7 @@ const MAP: WrongNames<MapOptions> = {
   keepFor: 'keep ttl',
   batches: 'batch batchSize chunksize',
   readAhead: 'highWaterMark prefetch buffersize backpressure',
+  spillResults: 'spill resultsAsFiles',
   keepAwake: 'wakeLock noSleep',
   priority: 'prio',
   retry: 'retries attempts',
@@ -74,6 +75,7 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
     keepFor = 7 * DAY,
     batches = true,
     readAhead,
+    spillResults,
     keepAwake = false,
     priority,
     retry,
@@ -92,6 +94,12 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
   if (!isIterable) throw refuse('inputs', 'must be a list, or another iterable or async iterable')
   if (typeof keepAwake !== 'boolean') throw refuse('keepAwake', 'must be true or false')
   if (typeof batches !== 'boolean') throw refuse('batches', 'must be true or false')
+  if (spillResults !== undefined && typeof spillResults !== 'boolean')
+    throw refuse('spillResults', 'must be true or false')
+  const canSpill = batches && valueLimit.spills
+  if (spillResults && !canSpill)
+    throw refuse('spillResults', 'needs a file store, and excludes batches: false and valueBytesMax')
+  const spill = spillResults ? 'always' : canSpill && spillResults !== false ? 'auto' : undefined
   if (readAhead !== undefined && readAhead !== Number.POSITIVE_INFINITY)
     checkInteger('readAhead', readAhead, 1, Number.MAX_SAFE_INTEGER)
   // A random string for this call. It is the default id of the job, and the nonce of its records.
@@ -115,7 +123,7 @@ function planOf({ context, valueLimit }: QueueParts, name: string, inputs: Input
   const sharedDigest = options.id === undefined ? undefined : digestOf(encodeItem('shared', options.shared, false))
   const head = asHead(
     { ...newRecord(name, NO_VALUE, series, { waitForCopy }), retention },
-    { name, total: null, hasDigests: true, hasLedger: true, sharedDigest },
+    { name, total: null, hasDigests: true, hasLedger: true, sharedDigest, spill },
   )
   // A job that can be resumed must get the same inputs again, so it reads another job in order.
   const source = inputs instanceof StoredJob && options.id !== undefined ? inputs.results({ ordered: true }) : inputs

@@ -33,6 +33,8 @@ export interface FileTaskOptions extends TransferOptions {
   readonly onHeadStart?: (files: readonly FileRef[], prefer: readonly string[]) => void
   /** Replaces the queue's context, so that a job's tasks are only written while it has its lock. */
   readonly context?: QueueContext
+  /** The bytes that each file must leave free. */
+  readonly headroom?: number
   /** The task is not written before this resolves. */
   readonly after?: Promise<unknown> | undefined
 }
@@ -102,7 +104,7 @@ export class FileSubmitter {
   async #try(adding: Adding, options: FileTaskOptions): Promise<string> {
     const { signal, onHeadStart, after } = options
     const { task, steps } = adding
-    const uploads = await eachFile(adding, signal, (file) => file.store())
+    const uploads = await eachFile(adding, signal, (file) => file.store(options.headroom))
     const first = await this.#route(task.record, options)
     const { hasHeadStart, prefer } = first.hasHeadStart ? first : await this.#copyFirst(adding, uploads, options)
     if (after !== undefined) await unlessAborted(after, signal)

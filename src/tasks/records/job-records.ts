@@ -41,6 +41,8 @@ export interface JobState {
   readonly hasLedger?: boolean
   /** The digest of `shared`, if the job was given an id. Releases before 0.6 wrote none. */
   readonly sharedDigest?: number | undefined
+  /** Whether results may spill into files: see result-spill.ts. Without it, none do. */
+  readonly spill?: 'always' | 'auto' | undefined
   /** The reason for the cancellation, if the job was cancelled. */
   readonly cancelled?: string
   /** Set while the job's tasks are being cancelled or deleted: see job-ending.ts. */
@@ -132,6 +134,8 @@ export const prefixOf = (job: string, head: TaskRecord): string => `${job}:${hea
 /** The parent of the writer nodes. A page holds an ephemeral one while it adds a job's inputs. */
 export const WRITERS = '/tk/job-writers'
 export const writerPath = (queue: string, job: string): string => `${WRITERS}/${queue}~${job}`
+/** An ephemeral node that exists while the job's next input waits for disk space. */
+export const roomWaitPath = (queue: string, job: string): string => `${WRITERS}/~room~${queue}~${job}`
 /** The data of a writer node ends with this if its inputs are a collection, not an iterator. */
 export const SIZED = ' sized'
 

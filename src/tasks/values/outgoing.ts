@@ -78,6 +78,16 @@ export class OutgoingValue {
     return valueWithFiles(parts, this.#text)
   }
 
+  /** Moves a result without files out of the record, into a file. */
+  asFile(): OutgoingValue {
+    const { kind, bytes } = this.value()
+    const content = { bytes: bytes.slice(), size: bytes.length, type: '' } as const
+    const file = { content, place: 'result', modified: 0 }
+    return kind === 'json'
+      ? new OutgoingValue(null, [{ ...file, as: TEXT_FILE }])
+      : new OutgoingValue(null, [{ ...file, as: 'Uint8Array' }], toText('result', new SentFile(1)).text)
+  }
+
   /** Returns the value as its receiver will see it. */
   async arriving(): Promise<unknown> {
     if (this.#plain !== null) return fromValue(this.#plain)

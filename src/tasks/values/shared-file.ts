@@ -67,9 +67,9 @@ export class SharedFile {
     return file
   }
 
-  /** Resolves when the file is stored in this browser. */
-  store(): Promise<Upload> {
-    const options: StoreOptions = { ...this.#options, isInput: true }
+  /** Resolves when the file is stored in this browser. See `StoreOptions.headroom`. */
+  store(headroom = 0): Promise<Upload> {
+    const options: StoreOptions = { ...this.#options, isInput: true, headroom }
     this.#storing ??= Upload.store(this.#parts, this.#content, options)
     return this.#storing
   }

@@ -10,6 +10,7 @@ import { type ActiveRun, completion } from './completion.ts'
 import type { Call, Runner } from './executor.ts'
 import { fetchInput } from './file-handler.ts'
 import type { CachedJob } from './job-cache.ts'
+import { spillIfLarge } from './result-spill.ts'
 import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
 
 /** A task that waits for a job polls with a growing delay between these bounds, in milliseconds. */
@@ -115,7 +116,7 @@ export class Attempt {
     const result = await runner.run(call, inputOf(range, given), context)
     if (job) timer.stop()
     runner.release?.()
-    return completion(run, toOutgoing('result', result, plan.valueLimit), [...run.also], times)
+    return completion(run, spillIfLarge(run, toOutgoing('result', result, plan.valueLimit), 1), [...run.also], times)
   }
 
   #callOf(job: CachedJob | undefined): Call {

@@ -20,6 +20,7 @@ import { toJsonPart } from '../values/value.ts'
 import { type ActiveRun, completion, type RunTimes } from './completion.ts'
 import type { Call, CallContext, Runner } from './executor.ts'
 import { withLine } from './pool-message.ts'
+import { spillIfLarge } from './result-spill.ts'
 import { type FailedItem, type ItemOutput, type ItemSink, runItems } from './run-items.ts'
 import { CHECKPOINT_BYTES } from './run-journal.ts'
 import { GivenBackError, RunnerLostError } from './unfit-error.ts'
@@ -189,7 +190,8 @@ export class BatchRun implements ItemSink {
     const run = this.#run
     const owned = this.#results.length
     const storing = { ...run, task: { ...run.task, signal: run.ending.lost } }
-    const done = await completion(storing, await resultsToOutgoing(this.#results, this.#canPack), ops, times)
+    const sent = spillIfLarge(run, await resultsToOutgoing(this.#results, this.#canPack), owned)
+    const done = await completion(storing, sent, ops, times)
     return {
       ...done,
       record: (before) => done.record(withOwned(before, owned, isFailure)),

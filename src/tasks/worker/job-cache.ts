@@ -5,7 +5,7 @@ import { dataOrNull } from '../../recipes/nodes.ts'
 import { hasJobEnded } from '../jobs/dependents.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { headOf, type ItemRange, prefixOf } from '../records/job-records.ts'
+import { headOf, type ItemRange, type JobState, prefixOf } from '../records/job-records.ts'
 import { readRecord, type TaskRecord } from '../records/task-record.ts'
 import { JOBS_KEPT } from '../records/worker-record.ts'
 import type { Executor } from './executor.ts'
@@ -24,6 +24,9 @@ export interface CachedJob {
   /** The job's head, while a watch of this client guarantees that it is current. */
   head?: { readonly client: ZnodeClient; readonly record: Promise<TaskRecord | null> } | undefined
   shared?: { readonly value: unknown } | undefined
+  spill?: JobState['spill']
+  /** The number and the size of this worker's results without files. */
+  readonly results: { items: number; bytes: number }
 }
 
 /**
@@ -49,7 +52,7 @@ export class JobCache {
 
   /** Returns the job's entry, which stays in the cache at least until `leave`. */
   enter(key: CachedJob['key']): CachedJob {
-    const job = this.#jobs.get(key.prefix) ?? { key, users: 0, hasSetup: false }
+    const job = this.#jobs.get(key.prefix) ?? { key, users: 0, hasSetup: false, results: { items: 0, bytes: 0 } }
     job.users++
     const isNew = !this.#jobs.delete(key.prefix)
     this.#jobs.set(key.prefix, job)
@@ -58,6 +61,10 @@ export class JobCache {
     // WebAssembly never shrinks.
     if (isNew) this.#checking = this.#forgetEnded()
     return job
+  }
+
+  get({ prefix }: CachedJob['key']): CachedJob | undefined {
+    return this.#jobs.get(prefix)
   }
 
   leave(job: CachedJob): void {
@@ -74,6 +81,7 @@ export class JobCache {
     if (record === null || head === null || prefixOf(job.key.job, record) !== job.key.prefix)
       return { cancelled: 'the job was deleted' }
     if (head.ending !== undefined) return { cancelled: head.cancelled ?? '' }
+    job.spill = head.spill
     const fetched = job.shared ?? { value: await fetchInput(run, record.value) }
     // Another run may have fetched the value meanwhile. All runs must get the same object.
     job.shared ??= fetched

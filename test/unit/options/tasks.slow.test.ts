@@ -69,6 +69,7 @@ testOptions<QueueTab>(
         keepFor: 'number',
         batches: 'flag',
         readAhead: 'number',
+        spillResults: 'flag',
         waitForCopy: 'flag',
         keepAwake: 'flag',
         priority: 'number',
