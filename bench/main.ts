@@ -6,6 +6,7 @@ import { type Contender, contest } from './contest.ts'
 import { openTabs } from './ensemble.ts'
 import { benchFiles } from './files.ts'
 import { benchGatewayPages } from './gateway-pages.ts'
+import { benchLarge } from './large.ts'
 import { benchLargeValues } from './large-values.ts'
 import { benchLeaderChange } from './leader-change.ts'
 import { benchMap } from './map.ts'
@@ -71,6 +72,7 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   pool: benchPool,
   'pool-files': benchPoolFiles,
   devices: benchDevices,
+  large: benchLarge,
   photos: benchPhotos,
   map: benchMap,
   open: benchOpen,

@@ -28,6 +28,9 @@ const browser = (...args: string[]): Work => ({ ...npm('test:browser', ...args),
 const sim = (...args: string[]): Work => ({ ...npm('sim', ...args), lane: 'background' })
 const seeds = (profile: string, range: string): Work => sim('--profile', profile, '--seeds', range)
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
+const space = (...scenes: string[]): Work => ({
+  command: ['npx', 'tsx', 'test/integration/nemesis/space/main.ts', ...scenes],
+})
 const light = (work: Work): Work => ({ ...work, lane: 'light' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
 /** `.ci/run` selects the headless shell for all other tests. This undoes that. */
@@ -78,6 +81,7 @@ const CI: Readonly<Record<string, Work>> = {
   'package-bundlers': light(npm('test:package')),
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
+  'nemesis-jobs-space': space('one', 'three'),
   'nemesis-webkit': nemesis(1, '--workload', 'jobs', '--engine', 'webkit'),
   'nemesis-pgbouncer': nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process'),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
@@ -96,6 +100,7 @@ const CI: Readonly<Record<string, Work>> = {
   'sim-files': seeds('files', '1-10'),
   'sim-jobs': seeds('jobs', '1-3'),
   'sim-devices': seeds('devices', '1-16'),
+  'sim-space': seeds('space', '7-12'),
   'sim-restored': seeds('restored', '1-10'),
   'sim-visits': seeds('visits', '1-10'),
   'sim-secret': seeds('secret', '1-10'),
@@ -114,6 +119,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   devices: inWholeBrowser(npm('test:devices', '--long')),
   'nemesis-leveldb': nemesis(300, '--seeds', '1-10'),
   'nemesis-jobs': nemesis(180, '--workload', 'jobs', '--seeds', '1-5'),
+  'nemesis-jobs-space': space(),
   'nemesis-webkit': nemesis(180, '--workload', 'jobs', '--engine', 'webkit', '--seeds', '1-3'),
   'nemesis-firefox': nemesis(180, '--workload', 'jobs', '--engine', 'firefox'),
   'webkit-storage': npm('test:webkit', '--reloads', '200', '--aborts'),
@@ -125,6 +131,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   'sim-pool': manySeeds('pool', 5000),
   'sim-jobs': manySeeds('jobs', 200),
   'sim-devices': manySeeds('devices', 1000),
+  'sim-space': manySeeds('space', 300),
   'sim-fresh': sim('--nightly', '--jobs', '2'),
   'mutants-all': sim('--mutations'),
   'mutants-exhaustive': sim('--mutations', '--exhaustive'),
