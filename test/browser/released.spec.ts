@@ -178,6 +178,16 @@ test("the tutorial's worker of 0.5 runs a task", async ({ tabs }) => {
   expect(await run(page, TUTORIAL_WORK.replace(/^import .*/m, '') + use, [module])).toEqual(['4'])
 })
 
+const TUTORIAL_GROUP = example('0.5 tutorial.md 12')
+test("the tutorial's group of 0.5 shows its invitation", async ({ tabs, servers }) => {
+  const [page] = (await tabs(1)) as [Page]
+  const code = TUTORIAL_GROUP.replace('export ', '')
+    .replaceAll(')!', ')')
+    .replace('import.meta.env.VITE_SIGNAL', JSON.stringify(await servers.signal()))
+  await run(page, `document.body.innerHTML = '<p></p>'\n${code}\nawait keeper.close()`)
+  await expect(page.locator('a')).toHaveAttribute('href', /#./)
+})
+
 const BEHIND_PROXY = example('0.1 node.md 5')
 test('the page of 0.1 behind a proxy is a client of its servers', async ({ tabs, servers }) => {
   const gateway = await Gateway.start({ listen: HERE, data: servers.folder })

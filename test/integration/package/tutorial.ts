@@ -31,6 +31,7 @@ async function convert(count: number, ...pages: [Page, ...Page[]]): Promise<void
 
 async function twoDevices(browser: Browser, url: string): Promise<void> {
   const computer = await device(browser, url)
+  await computer.getByRole('button', { name: 'Add a device' }).click()
   const phone = await device(browser, (await computer.locator('a').getAttribute('href')) ?? '', 'Mobile')
   await convert(3, computer, phone)
   await computer.close()
