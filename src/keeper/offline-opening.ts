@@ -1,6 +1,7 @@
 // Implements the option `offline` of `Keeper.open`: decides when a keeper opens without a session,
 // and where its reads go meanwhile.
 import { swallow } from '../base/debug.ts'
+import { followLocalChanges } from '../client/local-changes.ts'
 import type { AskOffline } from '../client/offline-reads.ts'
 import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
@@ -33,7 +34,8 @@ export function offlineOpening(options: CheckedOptions, backend: Backend): Offli
       const mark = `tabkeeper:retired:${ensembleId}`
       retired.addEventListener('abort', () => inTabStorage((storage) => storage.setItem(mark, 'true')))
       // `forget`, `recover` and `changeSecret` need a session.
-      const mustWait = options.heldHere || options.fork || inTabStorage((storage) => storage.getItem(mark))
+      const mustWait =
+        options.heldHere || options.fork || options.needsSession || inTabStorage((storage) => storage.getItem(mark))
       onNewer = () => {
         if (sessions.state === 'connected') return data.reset()
         sessions.client.localDataChanged()
@@ -53,6 +55,7 @@ export function offlineOpening(options: CheckedOptions, backend: Backend): Offli
         announce()
       }
       announce()
+      followLocalChanges(sessions, askOffline, backend.clock)
     })
   return { ask: data.ask, start }
 }

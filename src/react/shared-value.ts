@@ -86,15 +86,20 @@ export class SharedValue extends Source<ValueState> {
   /** Writes the pending changes in batches, until none is left. A batch that fails is dropped. */
   async #save(): Promise<void> {
     while (this.#changes.length > 0) {
-      const changes = this.#changes
+      let changes = this.#changes
+      let keeper: Keeper | undefined
       try {
-        const keeper = await this.#keeper
-        const commit = (): Promise<Known> => this.#commit(keeper, changes)
+        keeper = await this.#keeper
+        const commit = this.#commit.bind(this, keeper, changes)
         // Retry after a lost connection or session. `once` prevents the retry if the write may
-        // already have been applied.
-        this.#known = await acrossSessions(keeper, this.#signal, commit, { once: true })
+        // already have been applied. With `offline`, the next session may be days away, so the
+        // change rolls back instead, together with those that were made on top of it.
+        this.#known = await (keeper.readsOffline
+          ? commit()
+          : acrossSessions(keeper, this.#signal, commit, { once: true }))
       } catch (error) {
         this.#failure = asError(error)
+        if (keeper?.readsOffline && hasCode(error, 'SessionExpired')) changes = this.#changes
       }
       this.#changes = this.#changes.slice(changes.length)
       this.#render()

@@ -22,6 +22,25 @@ export const forWrite = <C extends RecipeContext>(context: C): C =>
   context.readsOffline ? pinSession(context) : context
 
 /**
+ * Returns the context for work that only reads and watches. With the option `offline`, it restarts
+ * as soon as the next client exists, and does not wait for that client's session.
+ */
+export function forReads<C extends RecipeContext>(context: C): C {
+  const { renewed, readsOffline, clock } = context
+  if (renewed === undefined || !readsOffline) return context
+  return {
+    ...context,
+    get client() {
+      return context.client
+    },
+    renewed: async (signal) => {
+      await new Promise<void>((resolve) => clock.after(0, resolve))
+      if (context.client.state !== 'connecting') await renewed(signal)
+    },
+  }
+}
+
+/**
  * Runs `work` with a context that is pinned to the current session, and runs it again in the next
  * session whenever it fails because its session has ended. Otherwise this settles like `work`. If
  * no session follows, it rejects with the reason. `signal` aborts only the wait for the next

@@ -10,7 +10,7 @@ import { abortError, unlessAborted } from '../client/abort.ts'
 import type { Stat, WatchNotice, ZnodeClient } from '../client/api.ts'
 import { EventBuffer } from '../client/event-buffer.ts'
 import type { WrongNames } from '../client/known-options.ts'
-import { acrossSessions } from './across-sessions.ts'
+import { acrossSessions, forReads } from './across-sessions.ts'
 import { checkCallback, checkWait, checkWhole, SIGNAL } from './arguments.ts'
 import type { RecipeContext } from './context.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
@@ -111,7 +111,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     this.#becomesReady.catch(swallow())
     const closed = new KeeperError('Closed', `the cache of ${path} is closed`, { path })
     const run = ({ client }: RecipeContext): Promise<void> => this.#run(client, ready)
-    this.#running = acrossSessions(context, run, this.#stop.signal).then(
+    this.#running = acrossSessions(forReads(context), run, this.#stop.signal).then(
       () => failed(closed),
       (error: unknown) => {
         if (this.#stop.signal.aborted) return failed(closed)
@@ -316,7 +316,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     // `readNodes` reads each path with the function in its last argument, and passes the result to
     // `take`. A node that is missing or unreadable becomes null.
     await readNodes(this.#client, paths, take, this.#stop.signal, (...read) =>
-      this.#unlessForbidden(dataOrNull(...read), null),
+      this.#unlessForbidden(dataOrNull(...read), null, this.#nodes.get(read[1])),
     )
     const changed: CachedNode[] = []
     for (const [path, node] of nodes) {
@@ -328,11 +328,12 @@ export class Cache extends Opaque implements AsyncDisposable {
 
   /**
    * Resolves like `reading`, or with `none` if the node is protected. Without a session, such a read
-   * times out. The cache reads all nodes again when the session has come.
+   * times out, and resolves with `known`. The cache reads all nodes again when the session has come.
    */
-  #unlessForbidden<T>(reading: Promise<T>, none: T): Promise<T> {
+  #unlessForbidden<T>(reading: Promise<T>, none: T, known: T = none): Promise<T> {
     return reading.catch((error: unknown) => {
-      if (hasCode(error, this.#client.state === 'connecting' ? 'SessionExpired' : 'NoAuth')) return none
+      if (hasCode(error, 'NoAuth')) return none
+      if (hasCode(error, 'SessionExpired') && this.#client.state === 'connecting') return known
       throw error
     })
   }

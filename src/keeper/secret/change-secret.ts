@@ -77,7 +77,7 @@ export async function changeSecret(
     const key = await beginChange(change, options)
     // The session ends first, so that its locks and tasks are free in the fork.
     await close()
-    changed = await open({ ...options, secret: key ?? secret, join: child })
+    changed = await open({ ...options, secret: key ?? secret, join: child, needsSession: true })
   } catch (error) {
     const stored = await storedChanges(name).catch(swallow(null))
     const reached = stored?.find((one) => one.child === child)

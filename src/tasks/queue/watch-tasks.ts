@@ -1,5 +1,5 @@
 import { unlessAborted } from '../../client/abort.ts'
-import { eventsAcrossSessions, pinSession, untilNextSession } from '../../recipes/across-sessions.ts'
+import { eventsAcrossSessions, forReads, pinSession, untilNextSession } from '../../recipes/across-sessions.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { sessionIsOver, untilAnswered } from '../../recipes/retry.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
@@ -39,7 +39,7 @@ export async function* watchTasks(
   }
 
   async function follow(): Promise<void> {
-    for await (const { type, path } of eventsAcrossSessions(context, notices, signal)) {
+    for await (const { type, path } of eventsAcrossSessions(forReads(context), notices, signal)) {
       const place = paths.parse(path)
       if (type === 'resync') gaps++
       if ('id' in place) changed.add(place.id)

@@ -1,4 +1,6 @@
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
+import { followLocalChanges } from '../../../src/client/local-changes.ts'
+import type { AskOffline } from '../../../src/client/offline-reads.ts'
 import { Sessions } from '../../../src/client/sessions.ts'
 import type { Keeper } from '../../../src/index.ts'
 import { Server } from '../../../src/sessions/server.ts'
@@ -46,13 +48,16 @@ export class OfflineDevice {
       this.#pipes.push(pipe)
       return pipe
     }
+    const askOffline: AskOffline = async (packets) =>
+      packets.map((one) => (this.#stored ?? this.#server.server).answerOffline(one))
     const sessions = new Sessions(connect, {
       clock: this.#tab.clock,
       random: () => 0.25,
       sessionTimeout: SESSION_TIMEOUT,
-      askOffline: async (packets) => packets.map((one) => (this.#stored ?? this.#server.server).answerOffline(one)),
+      askOffline,
       watchesOffline: true,
     })
+    followLocalChanges(sessions, askOffline, this.#tab.clock)
     const context = {
       ...this.#tab,
       sessions,

@@ -123,4 +123,7 @@ test('a protected node is unreadable without a session, and a cache adds it afte
   expect([cache.stale, ...cache.nodes.keys()]).toEqual([true, '/a'])
   await reconnect(keeper)
   expect([cache.stale, ...cache.nodes.keys()]).toEqual([false, '/a', '/a/own'])
+  device.disconnect()
+  await tabs.pass(3 * SESSION_TIMEOUT)
+  expect([cache.stale, ...cache.nodes.keys()]).toEqual([true, '/a', '/a/own'])
 })
