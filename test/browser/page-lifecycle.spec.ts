@@ -258,6 +258,18 @@ test('quick back and forward: the keeper reopens with the same replica and sessi
   expect(again.incarnation).toBeGreaterThan(incarnation)
 })
 
+test('a page that comes back after a sign-out in another tab closes its keeper @whole-browser @slow', async () => {
+  const [tab] = (await voters(puppets, 'signed out', 1, 20_000, { offline: true })) as [Puppet]
+  const other = await puppets.open()
+  await noteReturns(tab)
+  await tab.page.goto(`${puppets.origin}/test/browser/pages/platform.html`)
+  await other.page.evaluate(() => window.tabkeeper.Keeper.forget({ ensemble: 'signed out', force: true }))
+  await goBack(tab)
+  expect(await tab.page.evaluate(() => window.restored)).toBe(true)
+  await expect.poll(() => stateOf(tab), { timeout: 20_000 }).toBe('closed')
+  expect(String(await toldOf(tab))).toContain('its user has signed out')
+})
+
 /**
  * One of three tabs posts a message in `pagehide`, leaves and comes back. Resolves with what
  * another tab hears, or with null if the browser has loaded the page again instead of restoring it.
