@@ -67,7 +67,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     'timeout-hits-first-item',
     'a Web Worker does not report when the next item begins',
     'tasks/batches-differential',
-    edit('worker/serve-tasks', 'job?.items?.isTimed &&', 'false &&'),
+    edit('worker/serve-tasks', '!job?.items?.isTimed', 'true'),
   ),
   tested(
     'renewal-counts-batches',
