@@ -10,6 +10,18 @@ export const abortError = (signal: AbortSignal): KeeperError =>
     ? signal.reason
     : new KeeperError('Aborted', 'the wait was aborted', { cause: signal.reason })
 
+const nodeEvents = Reflect.get(globalThis, 'process')?.getBuiltinModule?.('events')
+
+/** Listens to a signal that many calls may share. From the eleventh on, Node 20 would report a leak. */
+export function onAbort(signal: AbortSignal, listener: () => void): void {
+  try {
+    nodeEvents?.setMaxListeners(0, signal)
+  } catch {
+    // The signal belongs to a simulated DOM, which has no such limit.
+  }
+  signal.addEventListener('abort', listener)
+}
+
 /**
  * Settles like `promise`, but rejects immediately with `error(signal)` if the signal aborts first.
  * This only ends the wait: the work behind the promise continues.
@@ -23,7 +35,7 @@ export function unlessAborted<T>(
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(error(signal))
     if (signal.aborted) abort()
-    signal.addEventListener('abort', abort)
+    onAbort(signal, abort)
     promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort))
   })
 }
