@@ -21,21 +21,13 @@ type Role = 'leader' | 'follower'
  */
 export async function startZooKeeper(): Promise<Contender | null> {
   if (!installed()) return null
-  const directory = mkdtempSync(join(tmpdir(), 'tabkeeper-zookeeper-'))
-  const ports = await freePorts(9)
-  const clientPorts = ports.slice(0, 3)
-  const quorum = [3, 5, 7].map((at, index) => `server.${index + 1}=${HOST}:${ports[at]}:${ports[at + 1]}`).join('\n')
-  const servers = clientPorts.map((port, index) =>
-    startServer(join(directory, String(index + 1)), index + 1, port, quorum),
-  )
+  const { clientPorts, roles, version, stop: stopServers } = await startThreeServers()
   let client: Client | null = null
   const stop = async () => {
     await client?.close()
-    await Promise.all(servers.map((server) => endProcess(server, 'SIGKILL')))
-    rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
+    await stopServers()
   }
   try {
-    const { roles, version } = await waitForLeader(clientPorts)
     const connected = await connectClient(clientPorts[roles.indexOf('follower')] ?? 0)
     client = connected
     return {
@@ -47,6 +39,27 @@ export async function startZooKeeper(): Promise<Contender | null> {
       },
       stop,
     }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+/** Starts three servers, and resolves when they have a leader. */
+export async function startThreeServers() {
+  const directory = mkdtempSync(join(tmpdir(), 'tabkeeper-zookeeper-'))
+  const ports = await freePorts(9)
+  const clientPorts = ports.slice(0, 3)
+  const quorum = [3, 5, 7].map((at, index) => `server.${index + 1}=${HOST}:${ports[at]}:${ports[at + 1]}`).join('\n')
+  const servers = clientPorts.map((port, index) =>
+    startServer(join(directory, String(index + 1)), index + 1, port, quorum),
+  )
+  const stop = async (): Promise<void> => {
+    await Promise.all(servers.map((server) => endProcess(server, 'SIGKILL')))
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
+  }
+  try {
+    return { servers, clientPorts, stop, ...(await waitForLeader(clientPorts)) }
   } catch (error) {
     await stop()
     throw error
@@ -81,7 +94,7 @@ export async function startSingle(home: string): Promise<{
   }
 }
 
-function installed(): boolean {
+export function installed(): boolean {
   if (existsSync(JAR) && hasJava()) return true
   console.log(
     `Apache ZooKeeper (${JAR}) or Java is missing (Debian: apt-get install zookeeper), so nothing is compared with it.`,

@@ -7,6 +7,7 @@ import { besideATab } from './beside-a-tab.ts'
 import { javaClients } from './java-clients.ts'
 import { kazoo } from './kazoo.ts'
 import { kill } from './kill.ts'
+import { nodeKeepers } from './node-keepers.ts'
 import { random } from './random.ts'
 import { recipes } from './recipes.ts'
 import { missing } from './requirements.ts'
@@ -24,6 +25,7 @@ const PARTS = {
   suite,
   recipes,
   tasks,
+  node: nodeKeepers,
   vectors,
   random,
   kill,
