@@ -14,7 +14,7 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Start: ['README.md', ...guides('tutorial', 'concepts', 'deployment'), 'examples/README.md'],
   Work: guides('tasks', 'jobs', 'files', 'schedules', 'guests'),
   Coordination: guides('data', 'recipes', 'talking'),
-  Devices: guides('signaling', 'offline', 'hosting', 'turn', 'thin-clients', 'node', 'security'),
+  Devices: guides('signaling', 'offline', 'hosting', 'turn', 'thin-clients', 'node-devices', 'node', 'security'),
   'In your application': guides('frameworks', 'react', 'places', 'testing', 'inspector'),
   Reference: [...guides('limits', 'errors', 'waiting', 'disasters', 'upgrading'), 'docs/benchmarks.md'],
   Internals: [

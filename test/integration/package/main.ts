@@ -3,6 +3,7 @@
 // tries the quick set-ups, `-- --all` all of them, `-- NAME…` those whose names hold one of the
 // words, `-- commands` the commands of README and guides, and `-- testing` the examples of the
 // testing guide. `-- tutorial` follows the tutorial, and `-- clone` runs the developers' commands.
+// `-- node-device` follows the guide to Node as a device.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -14,6 +15,7 @@ import { program } from './app.ts'
 import { checkBrowserNames } from './browser-names.ts'
 import { checkClone, checkCommands } from './commands.ts'
 import { checkDeclarations } from './declarations.ts'
+import { checkNodeDevice } from './node-device.ts'
 import { checkOtherPlatforms } from './other-platforms.ts'
 import { npmInstall, run } from './run.ts'
 import type { Setup } from './setup.ts'
@@ -164,6 +166,10 @@ try {
   if (all) await checkGit(temporary)
   if (all || words.includes('testing')) await checkTesting(tarball, temporary)
   if (all || words.includes('tutorial')) await checkTutorial(tarball, join(temporary, 'tutorial'))
+  if (all || words.includes('node-device')) {
+    await checkNodeDevice(tarball, join(temporary, 'node-device'))
+    say('a Node process converts the photos of a phone for a laptop, across kill -9')
+  }
   if (all || words.includes('commands')) {
     await checkCommands(tarball, temporary)
     say('the commands of README and guides do what they say')

@@ -40,9 +40,9 @@ export class Shell {
     }
   }
 
-  async close(): Promise<void> {
-    const { pid, exitCode } = this.#process
-    if (pid !== undefined && exitCode === null) process.kill(-pid, 'SIGTERM')
+  async close(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    const { pid, exitCode, signalCode } = this.#process
+    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, signal)
     await this.#ended
   }
 }

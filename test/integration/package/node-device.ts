@@ -1,0 +1,138 @@
+// Follows the guide to Node as a device. Only the package's source and sharp's version differ.
+import { deepEqual, equal, match, ok } from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import sharp from 'sharp'
+import { AWAKE, Puppets } from '../../browser/puppets.ts'
+import { blocksOf } from '../../fixtures/documents.ts'
+import { run } from './run.ts'
+import { Shell } from './shell.ts'
+import { serveFolder } from './static-server.ts'
+
+const PHOTOS = 12
+const MODULES = fileURLToPath(new URL('../../../node_modules', import.meta.url))
+const PAGE = `<script type="module">
+import * as tabkeeper from '/node_modules/tabkeeper/lib/min/index.js'
+window.tabkeeper = tabkeeper
+</script>`
+const UNTIL_DONE = `const job = await queue.job('holiday')
+while ((await job.progress()).done < ${PHOTOS}) await new Promise((resolve) => setTimeout(resolve, 100))`
+/** A script that uses the queue while no page is open. */
+const withQueue = (code: string): string => `import { Keeper } from 'tabkeeper'
+import { nodeHost } from 'tabkeeper/node'
+const keeper = await Keeper.join(process.env.TABKEEPER_LINK, { host: await nodeHost({ data: './data' }) })
+const queue = keeper.queue('photos')
+${code}
+await keeper.close()`
+const SORT = `import { Keeper } from 'tabkeeper'
+import { nodeHost, processes } from 'tabkeeper/node'
+const keeper = await Keeper.open({ ensemble: 'alone', host: await nodeHost({ data: './alone' }) })
+await keeper.queue('q').worker(processes(new URL('./sort.js', import.meta.url)))
+const task = await keeper.queue('q').add('sort', new File(['b\\na\\n'], '--help'))
+process.stdout.write(await (await task.result()).text())
+await keeper.close()`
+
+/** Each photo has its own height, by which its result is recognized. */
+const photoOf = (n: number): Promise<Buffer> =>
+  sharp({
+    create: {
+      width: 1600,
+      height: 1200 + 2 * n,
+      channels: 3,
+      background: 'gray',
+      noise: { type: 'gaussian', sigma: 10 },
+    },
+  })
+    .jpeg()
+    .toBuffer()
+
+async function addPhotos(length: number): Promise<void> {
+  const photos: File[] = []
+  for (let n = 0; n < length; n++) photos.push(new File([await (await fetch(`/${n}.jpg`)).blob()], `${n}.jpg`))
+  await (await window.keeper.queue('photos').map('convert', photos, { id: 'holiday' })).added
+}
+
+async function describeResults(link: string): Promise<string[]> {
+  const keeper = await window.tabkeeper.Keeper.join(link)
+  const job = await keeper.queue('photos').job('holiday')
+  const results = ((await job?.result()) ?? []) as Blob[]
+  const found = await Promise.all(results.map(async (one) => `${one.type} ${(await createImageBitmap(one)).height}`))
+  await keeper.close()
+  return found
+}
+
+export async function checkNodeDevice(tarball: string, folder: string): Promise<void> {
+  const blocks = blocksOf('test/integration/package/node-device.ts', 'docs/guides/node-devices.md', 5)
+  const [install = '', command = ''] = blocks.filter((block) => !block.startsWith('//'))
+  const write = (name: string, content: string | Buffer): void => writeFileSync(join(folder, name), content)
+  const shells: Shell[] = []
+  const type = (lines: string): Shell => {
+    shells.unshift(new Shell(lines, folder))
+    return shells[0] as Shell
+  }
+  mkdirSync(folder)
+  await type(`${install.replace('tabkeeper sharp', `${tarball} sharp@${sharp.versions.sharp}`)}echo ready`).prints(
+    /^ready/m,
+  )
+  for (const block of blocks) if (block.startsWith('//')) write(block.split(/\s/)[1] ?? '', block)
+  // Puppets open this path.
+  mkdirSync(join(folder, 'test/browser/pages'), { recursive: true })
+  write('test/browser/pages/blank.html', PAGE)
+  write('photo.jpg', await photoOf(0))
+  for (let n = 0; n < PHOTOS; n++) write(`${n}.jpg`, await photoOf(n))
+  const withoutDom = '--noEmit --strict --allowJs --checkJs --lib es2022 --module nodenext --types node'.split(' ')
+  await run(
+    join(MODULES, '.bin/tsc'),
+    [...withoutDom, '--typeRoots', join(MODULES, '@types'), 'convert.js', 'sort.js'],
+    folder,
+  )
+  equal(await run(process.execPath, ['--input-type=module', '-e', SORT], folder), 'a\nb\n')
+
+  const site = await serveFolder(folder)
+  const phone = new Puppets(new URL(site.url).origin, AWAKE)
+  const laptop = new Puppets(new URL(site.url).origin, AWAKE)
+  try {
+    const signal = await type('tabkeeper signal --listen 127.0.0.1:0 --keep kept --first-start').prints(
+      /ws:\/\/[\d.:]+/,
+    )
+    await phone.start()
+    const { page } = await phone.open()
+    const link = await page.evaluate(async (url) => {
+      window.keeper = await window.tabkeeper.Keeper.openGroup({ name: 'a', signaling: [url], onInvitation: Boolean })
+      await window.keeper.queue('photos').pause()
+      return window.keeper.invitation({ page: location.href })
+    }, signal)
+    write('link.txt', link)
+    const node = (...args: string[]): Promise<string> => run(process.execPath, args, folder, { TABKEEPER_LINK: link })
+    const first = type(command)
+    await first.prints(/working on the queue photos/)
+    await page.evaluate(addPhotos, PHOTOS)
+    await phone.kill()
+    await first.close('SIGKILL')
+    await node('--input-type=module', '-e', withQueue('await queue.resume()'))
+
+    const second = type(command)
+    await second.prints(/(finished convert.*){2}/s)
+    await second.close('SIGKILL')
+    const third = type(command)
+    await third.prints(/finished convert/)
+    await node('--input-type=module', '-e', withQueue(UNTIL_DONE))
+
+    await laptop.start()
+    const results = await (await laptop.open()).page.evaluate(describeResults, link)
+    deepEqual(
+      results,
+      Array.from({ length: PHOTOS }, (_, n) => `image/webp ${600 + n}`),
+    )
+    // The script must end by itself.
+    match(await node('convert.js'), /image\/webp/)
+    for (const shell of [first, second, third]) {
+      const printed = await shell.prints(/.*/s)
+      ok(!/tk1-|Warning/.test(printed), printed)
+    }
+  } finally {
+    await Promise.all([phone.end(), laptop.end(), site.close()])
+    for (const shell of shells) await shell.close()
+  }
+}
