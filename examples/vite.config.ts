@@ -5,11 +5,12 @@ import { defineConfig, type PreviewServer, type ViteDevServer } from 'vite'
 import { slimPeer } from '../scripts/slim-peer.ts'
 import { workerTexts } from '../scripts/worker-texts.ts'
 import { attachSignal } from '../src/node/signal/server.ts'
+import { outboxApi } from './outbox/server.ts'
 
 const source = (path: string): string => new URL(`../src/${path}`, import.meta.url).pathname
 
 /**
- * What the examples need from a server: an API, and the signaling server that introduces two
+ * What the examples need from a server: two APIs, and the signaling server that introduces two
  * browsers to each other.
  */
 function serveBackend({ middlewares, httpServer }: ViteDevServer | PreviewServer): void {
@@ -18,10 +19,14 @@ function serveBackend({ middlewares, httpServer }: ViteDevServer | PreviewServer
     response.setHeader('content-type', 'application/json').end(JSON.stringify({ visitors: ++visitors }))
   })
   if (httpServer === null || !('requestTimeout' in httpServer)) return
+  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-examples-'))
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  const outbox = outboxApi(mkdtempSync(join(folder, 'uploads-')))
+  middlewares.use((request, response, next) =>
+    request.url?.startsWith('/api/outbox/') ? outbox(request, response) : next(),
+  )
   // Only a signaling server with a store can change a secret.
-  const data = mkdtempSync(join(tmpdir(), 'tabkeeper-examples-'))
-  process.once('exit', () => rmSync(data, { recursive: true, force: true }))
-  attachSignal(httpServer, { path: '/signal', data, firstStart: true })
+  attachSignal(httpServer, { path: '/signal', data: mkdtempSync(join(folder, 'signal-')), firstStart: true })
 }
 
 export default defineConfig({
@@ -41,7 +46,7 @@ export default defineConfig({
   server: { fs: { allow: ['..'] } },
   worker: { format: 'es', plugins: () => [workerTexts(), slimPeer()] },
   optimizeDeps: {
-    include: ['yjs', 'react', 'react-dom/client', 'react/jsx-runtime', 'react/jsx-dev-runtime'],
+    include: ['yjs', 'tus-js-client', 'react', 'react-dom/client', 'react/jsx-runtime', 'react/jsx-dev-runtime'],
     noDiscovery: true,
   },
 })

@@ -54,7 +54,10 @@ export function files() {
   const installed = { ...checked, jsx: 'react-jsx', paths }
   out.set(
     'examples/tsconfig.json',
-    tsconfigOf('examples', table.roots.examples, { compilerOptions: installed, exclude: ['vite.config.ts'] }),
+    tsconfigOf('examples', table.roots.examples, {
+      compilerOptions: installed,
+      exclude: ['vite.config.ts', '*/server.ts'],
+    }),
   )
   const roots = ['./src/tsconfig.json', './workers', './demo', './examples', './scripts/site', './test']
   const all = [...modules.map(([name]) => `./src/${name}`), ...roots]

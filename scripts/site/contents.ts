@@ -12,7 +12,7 @@ export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top),
 /** The manual's table of contents: its sections with their documents, in the order of reading. */
 export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Start: ['README.md', ...guides('tutorial', 'concepts', 'deployment'), 'examples/README.md'],
-  Work: guides('tasks', 'jobs', 'files', 'schedules', 'guests'),
+  Work: guides('tasks', 'jobs', 'files', 'outbox', 'schedules', 'guests'),
   Coordination: guides('data', 'recipes', 'talking'),
   Devices: guides('signaling', 'offline', 'hosting', 'turn', 'thin-clients', 'node-devices', 'node', 'security'),
   'In your application': guides('frameworks', 'react', 'places', 'testing', 'inspector'),

@@ -10,6 +10,7 @@ const EXAMPLES = [
   'shared-settings',
   'spread-job',
   'convert-photos',
+  'outbox',
   'invitation',
   'who-is-here',
   'shared-text',

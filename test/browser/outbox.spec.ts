@@ -1,0 +1,81 @@
+// test/integration/outbox takes the example through all of its failures, in three engines.
+import { createRequire } from 'node:module'
+import type axe from 'axe-core'
+import { blocksOf } from '../fixtures/documents.ts'
+import { expect, test } from './applications.ts'
+import { run } from './examples.ts'
+
+test('the program of the outbox guide repeats a change with its key, and keeps the order', async ({
+  tabs,
+  complaints,
+}) => {
+  const [program = ''] = blocksOf('test/browser/outbox.spec.ts', 'docs/guides/outbox.md', 1)
+  const [page] = await tabs(1)
+  if (page === undefined) throw new Error('no page')
+  const statuses = [429, 401, 201, 201]
+  const sent: { key: unknown; text: string }[] = []
+  await page.route('**/api/changes', (route, request) => {
+    sent.push({ key: request.headers()['idempotency-key'], text: request.postDataJSON().text })
+    return route.fulfill({ status: statuses.shift() ?? 400, headers: { 'retry-after': '1' } })
+  })
+  expect(await run(page, program)).toEqual(['report: draft', 'report: final'])
+  expect(sent.map(({ text }) => text)).toEqual(['draft', 'draft', 'draft', 'final'])
+  expect(new Set(sent.map(({ key }) => key)).size).toBe(2)
+  expect(complaints.splice(0).filter((line) => !/429|401/.test(line))).toEqual([])
+})
+
+test('the outbox example shows what waits, accessibly at both widths, and then sends it', async ({
+  openPage,
+  applications,
+  complaints,
+}, info) => {
+  test.slow()
+  const page = await openPage(`${applications}/examples/outbox/`)
+  const click = (name: string) => page.getByRole('button', { name, exact: true }).click()
+  const save = async (doc: string, text: string): Promise<void> => {
+    await page.getByLabel('Document').selectOption(doc)
+    await page.getByLabel('Text').fill(text)
+    await click('Save')
+    await expect(page.getByLabel('Text')).toHaveValue('')
+  }
+  const attach = (name: string) =>
+    page.getByLabel('Attach files').setInputFiles({ name, mimeType: 'image/jpeg', buffer: Buffer.alloc(1_500_000) })
+  const rows = page.locator('#pending li')
+  const received = page.locator('#received li')
+  await click('Work')
+  await attach('harbour.jpg')
+  await expect(received).toHaveText([/harbour.jpg1,500 kB/])
+  await click('Refuse a change')
+  await expect(page.getByText('gets a 409')).toBeVisible()
+  await save('Budget', 'Ferry tickets: 84 euros')
+  await save('Budget', 'Two nights at the hut: 130 euros')
+  await expect(rows).toHaveText([/The document is locked/, /Behind a change that was not sent/])
+  await page.context().setOffline(true)
+  await expect(page.locator('header')).toContainText('Offline')
+  await save(
+    'Trip report',
+    'We reached the pass at noon, and the fog lifted just long enough for a photo of the valley.',
+  )
+  await attach('valley.jpg')
+  await expect(rows).toHaveText([/Ferry/, /Two nights/, /Waiting for the network/, /valley.jpg/])
+
+  await page.addScriptTag({ path: createRequire(import.meta.url).resolve('axe-core') })
+  for (const colorScheme of ['light', 'dark'] as const) {
+    for (const width of [1280, 390]) {
+      await page.emulateMedia({ colorScheme })
+      await page.setViewportSize({ width, height: 800 })
+      await page.screenshot({ path: info.outputPath(`${colorScheme}-${width}.png`), fullPage: true })
+      expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(width)
+      expect(
+        await page.evaluate(async () => (await (window as unknown as { axe: typeof axe }).axe.run()).violations),
+      ).toEqual([])
+    }
+  }
+
+  await page.context().setOffline(false)
+  await expect(received).toHaveCount(3)
+  await click('Retry')
+  await expect(received).toHaveText([/harbour/, /We reached/, /valley.jpg/, /Ferry/, /Two nights/])
+  await expect(rows).toHaveCount(0)
+  expect(complaints.splice(0).filter((line) => !/409|ERR_INTERNET_DISCONNECTED/.test(line))).toEqual([])
+})
