@@ -16,34 +16,43 @@ export class SortedTasks {
   readonly blockers: Blockers
   readonly #wanted: Wanted
   readonly #all = new Map<string, TaskFacts>()
-  readonly #sorted: TaskFacts[] = []
+  readonly #compare: typeof compareAge
+  #sorted: readonly TaskFacts[] = []
 
   constructor(wanted: Wanted, config: QueueConfig) {
     this.#wanted = wanted
+    this.#compare = wanted.order === 'added' ? compareAge : compareIds
     this.blockers = new Blockers(config, this.#all)
   }
 
-  add(task: TaskFacts): void {
-    this.remove(task.id)
-    this.#all.set(task.id, task)
-    this.blockers.add(task)
-    if (mayMatch(task, this.#wanted)) this.#sorted.splice(this.#placeOf(task), 0, task)
-  }
-
-  remove(id: string): void {
-    const task = this.#all.get(id)
-    if (task === undefined) return
-    this.#all.delete(id)
-    this.blockers.remove(task)
-    if (mayMatch(task, this.#wanted)) this.#sorted.splice(this.#placeOf(task), 1)
+  /** Replaces the tasks with these distinct ids by `found`, which lacks the deleted ones. */
+  replace(ids: readonly string[], found: readonly TaskFacts[]): void {
+    const old = ids.flatMap((id) => this.#all.get(id) ?? [])
+    for (const task of old) {
+      this.#all.delete(task.id)
+      this.blockers.remove(task)
+    }
+    for (const task of found) {
+      this.#all.set(task.id, task)
+      this.blockers.add(task)
+    }
+    // The list is copied once, because a `splice` for each task would make a scan quadratic.
+    const parts: (readonly TaskFacts[])[] = []
+    let from = 0
+    for (const task of [...old, ...found].filter((one) => mayMatch(one, this.#wanted)).sort(this.#compare)) {
+      const place = Math.max(from, this.#placeOf(task))
+      const isNew = this.#all.get(task.id) === task
+      parts.push(this.#sorted.slice(from, place), isNew ? [task] : [])
+      from = isNew ? place : place + 1
+    }
+    this.#sorted = ([] as TaskFacts[]).concat(...parts, this.#sorted.slice(from))
   }
 
   #placeOf(task: TaskFacts): number {
-    const compare = this.#wanted.order === 'added' ? compareAge : compareIds
     let low = 0
     for (let high = this.#sorted.length; low < high; ) {
       const middle = (low + high) >>> 1
-      if (compare(this.#sorted[middle] as TaskFacts, task) < 0) low = middle + 1
+      if (this.#compare(this.#sorted[middle] as TaskFacts, task) < 0) low = middle + 1
       else high = middle
     }
     return low

@@ -93,8 +93,8 @@ export async function readInto(
   for (let from = 0; from < ids.length; from += READ_MAX) {
     const some = ids.slice(from, from + READ_MAX)
     const tasks = await readTasks(context, paths, some, signal)
-    for (const id of some) index.remove(id)
-    for (const { id, record, stat } of tasks) index.add(factsOf(id, record, stat))
+    const found = tasks.map(({ id, record, stat }) => factsOf(id, record, stat))
+    index.replace(some, found)
   }
 }
 

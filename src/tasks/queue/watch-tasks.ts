@@ -70,8 +70,8 @@ export async function* watchTasks(
     news.wake()
   })
   try {
-    // The watch needs a connection, but reads do not. A scan before the watch must be repeated.
-    if (context.client.state === 'connected') await untilNews(true)
+    // A watch may need a connection, but reads do not. A scan before the watch must be repeated.
+    if (context.client.state === 'connected' || context.readsOffline) await untilNews(true)
     for (;;) {
       const session = pinSession(context)
       try {
