@@ -63,6 +63,7 @@ test.each(['before it opens', 'later'])(
   'if the network goes %s, writes reject in time and are never sent',
   async (when) => {
     const task = await tabs.until(other.queue('q').add('send', 0))
+    await tabs.until(other.queue('q').map('send', [0], { id: 'job' }))
     const keeper = when === 'later' ? device.open() : openOffline()
     const queue = keeper.queue('q')
     if (when === 'later') await tabs.until(queue.add('send', 1))
@@ -76,6 +77,8 @@ test.each(['before it opens', 'later'])(
       add: () => queue.add('late', 1),
       guarded: () => queue.add('late', 1, { dedup: { key: 'k' }, group: 'g' }),
       batch: () => queue.addAll([{ name: 'late', input: 1 }]),
+      map: () => queue.map('late', [1, 2]),
+      job: async () => (await queue.job('job'))?.cancel(),
       cancel: () => queue.handle('send', task.id).cancel(),
       delete: () => queue.handle('send', task.id).delete(),
       pause: () => queue.pause(),
