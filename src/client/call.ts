@@ -7,6 +7,7 @@ import { requestWeight } from '../jute/numbers.ts'
 import { isPlainRead } from '../jute/plain-reads.ts'
 import { decodeResponse, type Request } from '../jute/protocol.ts'
 import type { ResponseKind, Responses } from '../jute/responses.ts'
+import { onAbort } from './abort.ts'
 
 /** The parameters of one call: how its reply is interpreted. `T` is the result for the caller. */
 export interface AskTerms<K extends ResponseKind, T> {
@@ -128,7 +129,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
     })
     this.#abort = signal === undefined ? null : () => this.fail('Aborted', 'by its signal', signal.reason)
     if (signal?.aborted) this.#abort?.()
-    else if (this.#abort !== null) signal?.addEventListener('abort', this.#abort)
+    else if (signal !== undefined && this.#abort !== null) onAbort(signal, this.#abort)
   }
 
   get done(): boolean {
