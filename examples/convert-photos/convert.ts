@@ -3,17 +3,12 @@ import decode from '@jsquash/jpeg/decode.js'
 import encode from '@jsquash/webp/encode.js'
 import { serveTasks } from 'tabkeeper'
 
-/** An input or a result. `path` is that of the JPEG within its folder. */
-export interface Photo {
-  readonly path: string
-  readonly image: Blob
-}
-
 serveTasks({
-  async convert({ path, image }: Photo, { shared }): Promise<Photo> {
-    const pixels = await decode(await image.arrayBuffer()).catch((cause) => {
-      throw new Error(`${path} cannot be read as a JPEG`, { cause })
+  async convert(photo: File, { shared }): Promise<Blob> {
+    // The WebP has no EXIF data, so the decoder must apply the orientation to the pixels.
+    const pixels = await decode(await photo.arrayBuffer(), { preserveOrientation: true }).catch((cause) => {
+      throw new Error('cannot be read as a JPEG', { cause })
     })
-    return { path, image: new Blob([await encode(pixels, { quality: shared.quality })], { type: 'image/webp' }) }
+    return new Blob([await encode(pixels, { quality: shared.quality })], { type: 'image/webp' })
   },
 })

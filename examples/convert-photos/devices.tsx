@@ -1,29 +1,74 @@
-// Adds and removes the user's own devices, which are members, and volunteers, who are guests.
-import { useState } from 'react'
-import type { GuestResult, Keeper } from 'tabkeeper'
-import { useServeGuests } from 'tabkeeper/react'
-import { renderSVG } from 'uqr'
+// Lists, adds and removes the user's devices, which are members, and volunteers, who are guests.
+import { type ReactNode, useEffect, useState } from 'react'
+import type { GuestInfo, GuestResult, Keeper } from 'tabkeeper'
+import { useMembers, useMembership, useServeGuests } from 'tabkeeper/react'
 import { Action } from './action.tsx'
-import type { Photo } from './convert.ts'
+import { QUEUE } from './album.ts'
+import { Link, linkWarning, type Offer } from './link.tsx'
+import { count, type Totals } from './status.ts'
 
 const page = location.origin + location.pathname
 const DAY = 86_400_000
 
-/** A volunteer can send anything, and must not choose a path in the download. */
-function check({ input, result }: GuestResult) {
-  const { path, image } = result as Photo
-  return path === input.path && image instanceof Blob && image.type === 'image/webp'
+export const deviceName = /iPhone|iPad|Android|Mac|Windows/.exec(navigator.userAgent)?.[0] ?? 'Computer'
+
+interface Device {
+  /** The browser's id, by which a job reports its share. */
+  readonly id: string
+  readonly name: string
+  readonly isConverting: boolean
+  readonly isOwn?: boolean
 }
 
-export function Devices({ keeper }: { keeper: Keeper }) {
-  const { links, guests, error } = useServeGuests('photos', { check })
-  const [offer, setOffer] = useState<{ link: string; text: string }>()
-  const addDevice = async () =>
-    setOffer({ link: await keeper.invitation({ page }), text: 'This link gives access to all your photos' })
+/** Announces this page, and returns an entry for each open page of the user's devices. */
+export function useDevices(keeper: Keeper, isConverting: boolean): Device[] {
+  const [id, setId] = useState<string>()
+  useEffect(() => {
+    keeper.inspect().then(({ browser }) => setId(browser), console.warn)
+  }, [keeper])
+  const group = id === undefined ? null : 'devices'
+  useMembership(group, { id, name: deviceName, isConverting })
+  return useMembers<Device>(group).members.flatMap(({ data }) => (data ? { ...data, isOwn: data.id === id } : []))
+}
+
+/** A volunteer can send anything. */
+const check = ({ result }: GuestResult) => result instanceof Blob && result.type === 'image/webp'
+
+/** Returns a row for each device that is connected or has converted photos. */
+function rowsOf(devices: readonly Device[], guests: readonly GuestInfo[], { by, open }: Totals) {
+  const rows = new Map<string, { id: string; name: string; state: string; done: number }>()
+  function add(id: string, name: string, state: string) {
+    if (!rows.has(id)) rows.set(id, { id, name, state, done: 0 })
+    return rows.get(id)!
+  }
+  const active = open > 0 ? 'converting' : 'ready'
+  for (const { id, name, isOwn, isConverting } of devices.toSorted((a, b) => Number(b.isOwn) - Number(a.isOwn))) {
+    const row = add(id, isOwn ? `${name} (this device)` : name, 'paused')
+    if (isConverting) row.state = active
+  }
+  const nameOf = (device: string | null, isGuest: boolean) => `${device ?? 'Device'}${isGuest ? ' (volunteer)' : ''}`
+  for (const { id, device, ended } of guests) if (!ended) add(id, nameOf(device, true), active)
+  for (const { id, device, isGuest, done } of by) add(id, nameOf(device, isGuest), 'away').done += done
+  return [...rows.values()]
+}
+
+interface Props {
+  readonly keeper: Keeper
+  readonly signaling: string
+  readonly devices: readonly Device[]
+  readonly totals: Totals
+  readonly children: ReactNode
+}
+
+export function Devices({ keeper, signaling, devices, totals, children }: Props) {
+  const { links, guests, error } = useServeGuests(QUEUE, { check })
+  const [offer, setOffer] = useState<Offer>()
+  const show = async (link: string, text: string) => setOffer({ link, text, warning: await linkWarning(signaling) })
+  const addDevice = async () => show(await keeper.invitation({ page }), 'This link gives access to all your photos')
   const addVolunteer = async () => {
-    const terms = { queue: 'photos', tasks: ['convert'], expires: DAY, page: `${page}?volunteer` }
+    const terms = { queue: QUEUE, tasks: ['convert'], expires: DAY, page: `${page}?volunteer` }
     const link = await keeper.invitation({ role: 'guest', ...terms })
-    setOffer({ link, text: 'This link lets a volunteer see and convert photos for a day' })
+    await show(link, 'This link lets a volunteer see and convert photos for a day')
   }
   // All members know the secret, so only a new secret removes one.
   const removeDevices = async () =>
@@ -31,32 +76,38 @@ export function Devices({ keeper }: { keeper: Keeper }) {
     keeper.changeSecret({ secret: crypto.getRandomValues(new Uint8Array(32)) })
 
   return (
-    <>
+    <section className="card">
       <h2>Devices</h2>
-      <Action run={addDevice}>Add a device</Action>
-      <Action run={addVolunteer}>Add a volunteer</Action>
-      <Action run={removeDevices}>Remove other devices</Action>
-      <p role="alert">{error?.message}</p>
-      {offer && (
-        <label>
-          {offer.text}
-          <input id="link" readOnly value={offer.link} onFocus={({ target }) => target.select()} />
-          <img
-            width="280"
-            alt="The link as a QR code"
-            src={`data:image/svg+xml,${encodeURIComponent(renderSVG(offer.link, { border: 3 }))}`}
-          />
-        </label>
-      )}
-      <ul aria-label="Volunteers">
-        {links.map(({ id, createdAt }) => (
+      <ul aria-label="Devices" className="devices">
+        {rowsOf(devices, guests, totals).map(({ id, name, state, done }) => (
           <li key={id}>
-            Volunteer invited at {new Date(createdAt).toLocaleTimeString()}:{' '}
-            {guests.some(({ link, ended }) => link === id && !ended) ? 'connected' : 'away'}{' '}
-            <Action run={() => keeper.revoke(id)}>Remove</Action>
+            <b>{name}</b> <span data-state={state}>{state}</span> <span>{count(done, 'photo')}</span>
+            <progress value={done} max={totals.done || 1} aria-label={`Share of ${name}`} />
           </li>
         ))}
       </ul>
-    </>
+      {children}
+      <div className="buttons">
+        <Action run={addDevice}>Add a device</Action>
+        <Action run={addVolunteer}>Add a volunteer</Action>
+        <Action className="quiet" run={removeDevices}>
+          Remove other devices
+        </Action>
+      </div>
+      <p role="alert">{error?.message}</p>
+      {offer && <Link {...offer} />}
+      {offer && <Action run={async () => setOffer(undefined)}>Hide the link</Action>}
+      <ul aria-label="Volunteers" className="hint">
+        {links.map(({ id, createdAt }) => (
+          <li key={id}>
+            Volunteer invited at {new Date(createdAt).toLocaleTimeString([], { timeStyle: 'short' })}:{' '}
+            {guests.some(({ link, ended }) => link === id && !ended) ? 'connected' : 'away'}{' '}
+            <Action className="quiet" run={() => keeper.revoke(id)}>
+              Remove
+            </Action>
+          </li>
+        ))}
+      </ul>
+    </section>
   )
 }

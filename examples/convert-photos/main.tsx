@@ -1,49 +1,50 @@
 // A member's page shows the group's photos and works on them. A volunteer's page only works.
+// To see how the library is used, read on in album.ts, convert.ts, photos.tsx and devices.tsx.
 import { StrictMode } from 'react'
 import { createRoot } from 'react-dom/client'
 import { Keeper, KeeperError } from 'tabkeeper'
-import { KeeperProvider, useKeeperState, useWorker, useWorkFor } from 'tabkeeper/react'
+import { KeeperProvider, useKeeperState, useWorkFor } from 'tabkeeper/react'
 import { Action } from './action.tsx'
-import { Devices } from './devices.tsx'
-import { Photos } from './photos.tsx'
+import { deviceName } from './devices.tsx'
+import { Photos, startWorker } from './photos.tsx'
+import { count, NOTICES } from './status.ts'
 
 // Put the address of your signaling server here: see the guide "Other browsers and devices".
-const signaling = [`${location.origin.replace('http', 'ws')}/signal`]
-const device = /Mobi|Android/.test(navigator.userAgent) ? 'Phone' : 'Computer'
-const startWorker = () => new Worker(new URL('./convert.ts', import.meta.url), { type: 'module' })
+const signaling = `${location.origin.replace('http', 'ws')}/signal`
 
 function Member() {
   const { keeper, notice, error } = useKeeperState()
-  const worker = useWorker('photos', startWorker, { slots: 'cores', renewAfter: 50, keepAwake: true })
   const ensemble = error instanceof KeeperError && error.code === 'WrongSecret' && error.ensemble
   if (ensemble)
     return (
-      <>
+      <div className="card">
         <p>This device was removed. Open a new link to join again.</p>
         <Action run={() => Keeper.forget({ ensemble, force: true }).then(() => location.reload())}>
           Delete its photos and start over
         </Action>
-      </>
+      </div>
     )
   return (
     <>
-      <p role="alert">{worker.error?.message ?? (notice?.code !== 'Over' && notice?.message)}</p>
-      {keeper ? <Photos keeper={keeper} /> : <p>Connecting…</p>}
-      {keeper && <Devices keeper={keeper} />}
+      <p role="alert">{(notice && NOTICES[notice.code]) ?? error?.message}</p>
+      {keeper ? <Photos keeper={keeper} signaling={signaling} /> : !error && <p>Connecting…</p>}
     </>
   )
 }
 
 function Volunteer() {
-  const options = { slots: 'cores', device, keepAwake: true } as const
+  const options = { slots: 'cores', device: deviceName, keepAwake: true } as const
   const { done, ended, notice, error } = useWorkFor(location.href, startWorker, options)
   return (
-    <>
+    <div className="card">
       <p role="status">
-        You have converted {done} photos. {ended ? 'Your link has ended. Thank you!' : 'Keep this page open to help.'}
+        You have converted {count(done, 'photo')}.{' '}
+        {ended ? 'Your link has ended. Thank you!' : 'Keep this page open to help.'}
       </p>
-      <p role="alert">{error?.message ?? notice?.message}</p>
-    </>
+      <p role="alert">
+        {error?.message ?? (notice && !ended && 'Waiting for the device that invited you. Is its page still open?')}
+      </p>
+    </div>
   )
 }
 
@@ -54,8 +55,8 @@ createRoot(document.getElementById('root')!).render(
     ) : (
       <KeeperProvider
         group="photos"
-        signaling={signaling}
-        device={device}
+        signaling={[signaling]}
+        device={deviceName}
         onInvitation={() => confirm('Open the photos of this link instead of yours?')}
       >
         <Member />

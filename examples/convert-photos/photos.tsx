@@ -1,97 +1,134 @@
-// One job converts the photos. Its id is fixed, so every device shows it, also after a reload.
-import { downloadZip } from 'client-zip'
-import { type FileWithPath, fromEvent } from 'file-selector'
-import { memo, type SyntheticEvent, useState } from 'react'
-import { type Keeper, TaskFailedError } from 'tabkeeper'
-import { useJob } from 'tabkeeper/react'
+// The page of a member: it converts photos, and shows the same album as the user's other devices.
+import { useCallback, useEffect, useState } from 'react'
+import { type JobProgress, type Keeper, TaskCancelledError } from 'tabkeeper'
+import { useJob, useValues, useWorker } from 'tabkeeper/react'
 import { Action } from './action.tsx'
-import type { Photo } from './convert.ts'
+import { ALBUM, addFiles, clear, failures, QUEUE, retry, type Selection } from './album.ts'
+import { Devices, useDevices } from './devices.tsx'
+import { Download } from './download.tsx'
+import { Picker } from './picker.tsx'
+import { Progress } from './progress.tsx'
+import { count, totalsOf } from './status.ts'
+import { Thumbnails } from './thumbnails.tsx'
 
-const JOB = 'album'
-const HINTS = {
-  adding: 'Keep the adding page open until all are stored.',
-  stored: 'All are stored, so you can reload this page.',
-  incomplete: 'The others were not stored: drop the same folder again.',
+export const startWorker = () => new Worker(new URL('./convert.ts', import.meta.url), { type: 'module' })
+
+type OnProgress = (id: string, progress: JobProgress | null) => void
+
+export function Photos({ keeper, signaling }: { keeper: Keeper; signaling: string }) {
+  const [isConverting, setConverting] = useState(true)
+  const worker = useWorker(isConverting ? QUEUE : null, startWorker, {
+    slots: 'cores',
+    renewAfter: 50,
+    keepAwake: true,
+  })
+  const devices = useDevices(keeper, isConverting && worker.error === null)
+  const hasOthers = devices.some(({ isOwn }) => !isOwn)
+
+  const { values, isPending, error } = useValues<Selection>(ALBUM)
+  const album = values.flatMap(({ value }) => value ?? []).sort((a, b) => a.addedAt - b.addedAt)
+  const [jobs, setJobs] = useState<Record<string, JobProgress | null>>({})
+  const onProgress = useCallback<OnProgress>((id, progress) => setJobs((all) => ({ ...all, [id]: progress })), [])
+  const total = album.reduce((sum, { id, photos }) => sum + (id in jobs ? photos.length : 0), 0)
+  const totals = totalsOf(
+    album.flatMap(({ id }) => jobs[id] ?? []),
+    total,
+  )
+
+  const [adding, setAdding] = useState(0)
+  const isAdding = adding > 0 || album.some(({ id }) => !(id in jobs))
+  async function add(chosen: { path: string; file: File }[]) {
+    setAdding((n) => n + 1)
+    try {
+      return await addFiles(keeper, album, chosen)
+    } catch (error) {
+      // The user has cleared the album meanwhile.
+      if (error instanceof TaskCancelledError) return chosen.length
+      throw error
+    } finally {
+      setAdding((n) => n - 1)
+    }
+  }
+  const confirmClear = async () =>
+    confirm('Delete this album on all devices? Your original files are not changed.') && clear(keeper, album)
+
+  if (isPending && !error) return <p>Loading your album…</p>
+  return (
+    <div className="columns">
+      <div className="stack">
+        <section className="card" aria-label="Convert">
+          <Picker add={add} />
+          {total > 0 && <Progress totals={totals} here={{ isAdding, isConverting, hasOthers }} />}
+          <div className="buttons">
+            {totals.done > 0 && <Download keeper={keeper} album={album} />}
+            {totals.failed > 0 && <Action run={() => retry(keeper)}>Retry failures</Action>}
+            {album.length > 0 && <Action run={confirmClear}>Clear</Action>}
+          </div>
+          <p role="alert">{(worker.error ?? error)?.message}</p>
+        </section>
+        <Devices keeper={keeper} signaling={signaling} devices={devices} totals={totals}>
+          <label>
+            <input type="checkbox" checked={isConverting} onChange={() => setConverting(!isConverting)} /> Convert on
+            this device
+          </label>
+        </Devices>
+      </div>
+      <section className="card" id="results">
+        <h2>Album</h2>
+        {album.length === 0 && (
+          <p className="hint">
+            Your converted photos appear here. They have no metadata, such as date and place, so keep your originals.
+          </p>
+        )}
+        {album.map((selection) => (
+          <Selected key={selection.id} keeper={keeper} selection={selection} onProgress={onProgress} />
+        ))}
+      </section>
+    </div>
+  )
 }
 
-export function Photos({ keeper }: { keeper: Keeper }) {
-  const queue = keeper.queue('photos')
-  const { progress, results, reason, error } = useJob<Photo>('photos', JOB)
-  const [problem, setProblem] = useState('')
-  const converted = results.filter((photo) => photo !== undefined)
+/** Follows the job of one selection, and shows its problems and its photos. */
+function Selected({ keeper, selection, onProgress }: { keeper: Keeper; selection: Selection; onProgress: OnProgress }) {
+  const { id, photos, skipped } = selection
+  // By default, the hook would fetch all results and keep them in memory.
+  const { progress, isPending, error } = useJob(QUEUE, id, { results: false })
+  useEffect(() => {
+    if (!isPending) onProgress(id, progress)
+  }, [id, progress, isPending, onProgress])
 
-  async function convert(event: SyntheticEvent) {
-    event.preventDefault()
-    setProblem('')
-    const photos = ((await fromEvent(event.nativeEvent)) as FileWithPath[])
-      .filter(({ type }) => type === 'image/jpeg')
-      .map((image) => ({ path: image.relativePath.replace(/^\.?\//, ''), image }))
-      .sort((a, b) => (a.path < b.path ? -1 : 1))
-    if (photos.length === 0) throw new Error('There is no JPEG among these files.')
-    await (await queue.map('convert', photos, { id: JOB, shared: { quality: 75 }, keepAwake: true })).added
-  }
-  const take = (event: SyntheticEvent) => convert(event).catch(({ message }) => setProblem(message))
+  const [failed, setFailed] = useState<readonly string[]>([])
+  useEffect(() => {
+    if (!progress?.failed) return setFailed([])
+    let isCurrent = true
+    const show = (lines: string[]) => isCurrent && setFailed(lines)
+    failures(keeper, selection).then(show, ({ message }) => show([message]))
+    return () => {
+      isCurrent = false
+    }
+  }, [keeper, selection, progress?.failed])
 
+  const isIncomplete = !isPending && progress?.inputs !== 'adding' && (progress?.total ?? 0) < photos.length
   return (
     <>
-      {(progress === null || progress.inputs === 'incomplete') && (
-        <fieldset onDragOver={(event) => event.preventDefault()} onDrop={take} onChange={take}>
-          <legend>Drop a folder of JPEGs here</legend>
-          <label>
-            Or choose a folder <input type="file" {...{ webkitdirectory: '' }} />
-          </label>
-          <label>
-            Or choose photos <input type="file" accept="image/jpeg" multiple />
-          </label>
-        </fieldset>
-      )}
-      {progress && (
-        <>
-          <progress value={progress.total - progress.open} max={progress.total} aria-label="Progress" />
-          <p role="status">
-            {progress.done} of {progress.total} photos converted{progress.failed > 0 && `, ${progress.failed} failed`}.{' '}
-            {HINTS[progress.inputs]} {reason && `(${reason})`}
-          </p>
-          <ul aria-label="Shares">
-            {progress.by.map(({ id, device, isGuest, done }) => (
-              <li key={id}>
-                <meter value={done} max={progress.done} /> {device}
-                {isGuest && ' of a volunteer'}: {done}
-              </li>
-            ))}
-          </ul>
-          {converted.length > 0 && <Action run={() => download(converted)}>Download all</Action>}
-          {progress.failed > 0 && <Action run={async () => (await queue.job(JOB))?.retry()}>Retry failures</Action>}
-          <Action run={async () => (await queue.job(JOB))?.delete()}>Clear</Action>
-        </>
-      )}
-      <p role="alert">{problem || (error instanceof TaskFailedError ? error.failure.message : error?.message)}</p>
-      <div id="results">
-        {converted.map((photo) => (
-          <Preview key={photo.path} {...photo} />
-        ))}
-      </div>
+      <p role="alert">
+        {isIncomplete
+          ? `Not all of the ${count(photos.length, 'photo')} that start with ${photos[0]![0]} are stored. Choose them again to continue.`
+          : error?.message}
+      </p>
+      <Names title={`${count(skipped.length, 'file')} skipped (not JPEG)`} lines={skipped.map(([path]) => path)} />
+      <Names title={`${count(failed.length, 'photo')} failed`} lines={failed} />
+      <Thumbnails keeper={keeper} selection={selection} done={progress?.done ?? 0} />
     </>
   )
 }
 
-const Preview = memo(({ path, image }: Photo) => {
-  const show = (element: HTMLImageElement) => {
-    element.src = URL.createObjectURL(image)
-    return () => URL.revokeObjectURL(element.src)
-  }
+function Names({ title, lines }: { title: string; lines: readonly string[] }) {
+  if (lines.length === 0) return null
   return (
-    <div>
-      <img ref={show} alt="" loading="lazy" />
-      {path}, {Math.ceil(image.size / 1000)} kB
-    </div>
+    <details open={lines.length <= 5}>
+      <summary>{title}</summary>
+      <p className="hint">{lines.join('\n')}</p>
+    </details>
   )
-})
-
-async function download(photos: readonly Photo[]) {
-  // The old extension stays, so that a.jpg and a.jpeg do not get the same name.
-  const zip = await downloadZip(photos.map(({ path, image }) => ({ name: `${path}.webp`, input: image }))).blob()
-  const href = URL.createObjectURL(zip)
-  Object.assign(document.createElement('a'), { href, download: 'photos.zip' }).click()
-  setTimeout(() => URL.revokeObjectURL(href), 60_000)
 }

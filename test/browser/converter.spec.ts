@@ -1,20 +1,15 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import sharp from 'sharp'
 import { drawPhotos } from '../fixtures/photos.ts'
+import { checkAppearance } from './appearance.ts'
 import { expect, test } from './applications.ts'
+import { downloadStreamed, downloadWhole, linkFrom, press } from './converter.ts'
 import type { Page } from './fixtures.ts'
-
-const press = (page: Page, name: string): Promise<void> =>
-  page.getByRole('button', { name, exact: true }).click({ timeout: 30_000 })
-
-async function linkFrom(page: Page, button: string, pattern: RegExp): Promise<string> {
-  await press(page, button)
-  await expect(page.locator('#link')).toHaveValue(pattern)
-  return page.locator('#link').inputValue()
-}
 
 /** Drops a folder as the operating system does. */
 async function drop(page: Page, folder: string): Promise<void> {
+  await page.locator('legend').scrollIntoViewIfNeeded()
   const { x = 0, y = 0 } = (await page.locator('legend').boundingBox()) ?? {}
   const session = await page.context().newCDPSession(page)
   const data = { items: [], files: [folder], dragOperationsMask: 1 }
@@ -35,9 +30,11 @@ test('the photo converter: a folder, a second device and a volunteer, a reload, 
   for (const name of ['broken.jpg', 'notes.txt']) writeFileSync(join(folder, name), 'no photo')
   const showsAll = async (page: Page): Promise<void> => {
     await expect(page.getByRole('status')).toContainText('8 of 9 photos converted, 1 failed', { timeout: 60_000 })
+    await page.evaluate(() => scrollTo(0, 0))
     await expect(page.locator('#results img')).toHaveCount(8)
-    await expect(page.locator('#results img').first()).toHaveJSProperty('naturalWidth', 1600)
-    await expect(page.getByText('album/broken.jpg cannot be read')).toBeVisible()
+    await expect(page.locator('#results img').first()).toHaveJSProperty('naturalWidth', 320)
+    await expect(page.getByText('album/broken.jpg: cannot be read')).toBeVisible()
+    await expect(page.getByText('album/notes.txt')).toBeVisible()
   }
 
   await laptop.goto(`${applications}/examples/convert-photos/`)
@@ -48,20 +45,17 @@ test('the photo converter: a folder, a second device and a volunteer, a reload, 
   await expect(laptop.getByRole('status')).toContainText('so you can reload')
   await laptop.reload()
   for (const page of [laptop, phone]) await showsAll(page)
-  await expect(laptop.getByRole('list', { name: 'Shares' })).toContainText('Computer')
+  await expect(laptop.getByRole('list', { name: 'Devices' })).toContainText(/this device.*volunteer/)
   await press(phone, 'Retry failures')
-  const [download] = await Promise.all([phone.waitForEvent('download'), press(phone, 'Download all')])
-  expect(readFileSync(await download.path(), 'latin1').match(/album\/2026\/photo \d\.jpg\.webpRIFF/g)).toHaveLength(8)
+  const names = Array.from({ length: 8 }, (_, n) => `album/2026/photo ${n}.webp`)
+  const files = await downloadWhole(phone)
+  expect([...files.keys()]).toEqual(names)
+  for (const file of files.values()) expect(await sharp(file).metadata()).toMatchObject({ format: 'webp', width: 1600 })
 
   await linkFrom(laptop, 'Add a device', /\/#tabkeeper=/)
   await showsAll(laptop)
-  for (const width of [390, 1280])
-    for (const colorScheme of ['dark', 'light'] as const) {
-      await laptop.setViewportSize({ width, height: 800 })
-      await laptop.emulateMedia({ colorScheme })
-      await laptop.screenshot({ path: info.outputPath(`${width}-${colorScheme}.png`), fullPage: true })
-      expect(await laptop.evaluate(() => document.documentElement.scrollWidth)).toBe(width)
-    }
+  await expect(laptop.getByText('This link works only on this computer')).toBeVisible()
+  await checkAppearance(laptop, info)
 
   await press(laptop, 'Remove')
   await expect(volunteer.getByRole('status')).toContainText('Your link has ended')
@@ -71,13 +65,89 @@ test('the photo converter: a folder, a second device and a volunteer, a reload, 
   laptop.once('dialog', (dialog) => void dialog.accept())
   await press(laptop, 'Remove other devices')
   await press(phone, 'Delete its photos and start over')
-  await expect(phone.getByLabel('Or choose photos')).toBeVisible()
+  await expect(phone.getByLabel('Choose photos')).toBeVisible()
   // The hooks of both tabs have moved to the new keeper.
   await expect(laptop.locator('#link')).toHaveCount(0)
   for (const page of [laptop, otherTab]) await showsAll(page)
+  otherTab.once('dialog', (dialog) => void dialog.accept())
   await press(otherTab, 'Clear')
-  await laptop.getByLabel('Or choose photos').setInputFiles(await drawPhotos(laptop, 1))
+  await expect(laptop.getByText('Your converted photos appear here')).toBeVisible()
+  await laptop.getByLabel('Choose photos').setInputFiles(await drawPhotos(laptop, 1))
   await expect(otherTab.getByRole('status')).toContainText('1 of 1 photos converted')
   // The codec names the broken file in the console.
   expect(complaints.splice(0).filter((one) => !one.includes('Not a JPEG file'))).toEqual([])
+})
+
+/** Returns a JPEG with a white corner, which shows how it is turned and mirrored. */
+async function photo(name: string, orientation = 1, width = 32) {
+  const buffer = await sharp({ create: { width, height: 16, channels: 3, background: 'white' } })
+    .extend({ right: 32, bottom: 16, background: 'black' })
+    .withMetadata({ orientation })
+    .jpeg()
+    .toBuffer()
+  return { name, mimeType: 'image/jpeg', buffer }
+}
+
+test('the photo converter takes more photos during a job, lets a device leave, and saves all upright @alone', async ({
+  applications,
+  browsers,
+}) => {
+  test.setTimeout(180_000)
+  const [laptop, phone] = (await browsers(2)) as [Page, Page]
+  const turned = await Promise.all([1, 2, 3, 4, 5, 6, 7, 8].map((n) => photo(`${n}.jpg`, n)))
+  await laptop.goto(`${applications}/examples/convert-photos/`)
+  const input = laptop.getByLabel('Choose photos')
+  const status = laptop.getByRole('status')
+  await input.setInputFiles({ name: '<b>.heic', mimeType: 'image/heic', buffer: Buffer.from('other') })
+  await expect(laptop.locator('details')).toHaveText('1 file skipped (not JPEG)<b>.heic')
+  await input.setInputFiles(turned.slice(0, 1))
+  await expect(status).toContainText(/1 of 1 .* download later/)
+
+  await phone.goto(await linkFrom(laptop, 'Add a device', /#tabkeeper=/))
+  for (const page of [laptop, phone]) await page.getByLabel('Convert on this device').uncheck()
+  const devices = phone.getByRole('list', { name: 'Devices' }).getByRole('listitem')
+  await expect(devices).toContainText(['(this device) paused 0 photos', 'paused 1 photo'])
+  await input.setInputFiles(turned)
+  await expect(laptop.getByText('already listed 1 file')).toBeVisible()
+  await input.setInputFiles(await photo('1.JPG', 1, 200))
+  await expect(status).toContainText(/1 of 9 .* your other devices have everything/, { timeout: 90_000 })
+  await laptop.goto('about:blank')
+
+  await phone.getByLabel('Convert on this device').check()
+  const files = await downloadStreamed(phone)
+  await expect(devices).toContainText(['(this device) ready 8 photos', 'away 1 photo'])
+  expect([...files.keys()]).toEqual([...turned.map((_, at) => `${at + 1}.webp`), '1 (2).webp'])
+  const shown = (image?: Buffer) => sharp(image).autoOrient().threshold().raw().toBuffer()
+  for (const [at, { name, buffer }] of turned.entries())
+    expect((await shown(files.get(`${at + 1}.webp`))).equals(await shown(buffer)), name).toBe(true)
+})
+
+test('the photo converter resumes interrupted adding, and cancels a download @slow', async ({
+  applications,
+  openPage,
+}, info) => {
+  test.setTimeout(240_000)
+  const one = await photo('')
+  // Bytes after the end of a JPEG are ignored, and make storing it take a while.
+  const buffer = Buffer.concat([one.buffer, Buffer.alloc(300_000)])
+  const photos = Array.from({ length: 100 }, (_, n) => info.outputPath(`${n}.jpg`))
+  for (const path of photos) writeFileSync(path, buffer)
+  const page = await openPage(`${applications}/examples/convert-photos/`)
+  await page.getByLabel('Choose photos').setInputFiles(photos)
+  await page.waitForFunction(() => document.querySelector('[role=status]'))
+  await page.reload()
+  await expect(page.getByText('Choose them again to continue')).toBeVisible()
+  await page.getByLabel('Choose photos').setInputFiles(photos)
+  await expect(page.getByRole('status')).toContainText('100 of 100 photos converted.', { timeout: 120_000 })
+  expect((await downloadWhole(page)).size).toBe(100)
+
+  await page.getByLabel('Convert on this device').uncheck()
+  await expect(page.getByRole('list', { name: 'Devices' })).toContainText('paused')
+  await page.getByLabel('Choose photos').setInputFiles(await photo('late.jpg'))
+  await expect(page.getByRole('status')).toContainText('100 of 101')
+  await press(page, 'Download all')
+  await expect(page.getByText('The next photo is still being converted')).toBeVisible()
+  await press(page, 'Cancel download')
+  await expect(page.getByRole('button', { name: 'Download all' })).toBeEnabled()
+  await expect(page.getByRole('alert')).toHaveCount(0)
 })

@@ -12,6 +12,8 @@ const EXAMPLES = fileURLToPath(new URL('../../../examples', import.meta.url))
 
 const untilShown = (tab: Tab, text: RegExp): Promise<void> =>
   until(`the ${tab.device} shows ${text}`, 120_000, async () => {
+    // Thumbnails load only when they are scrolled into view.
+    await tab.evaluate(() => document.querySelector('.thumbnails > p')?.scrollIntoView())
     // biome-ignore lint/performance/useDomNodeTextContent: the patterns need the line breaks
     const shown = await tab.evaluate(() => document.body.innerText)
     return text.test(shown) ? null : shown
@@ -54,7 +56,7 @@ async function convertWhileMoving(devices: readonly Device[], { network, origin 
     await untilShown(member, new RegExp(`${PHOTOS} of ${PHOTOS} photos converted\\.`))
     await untilShown(member, new RegExp(`(\\b\\d+\\.jpg, \\d+ kB\\s*){${PHOTOS}}`))
     // Each of the three devices has a share.
-    await untilShown(member, /(Computer( of a volunteer)?: [1-9]\d*\s*){3}/)
+    await untilShown(member, /(Computer( \(.*\))?\s+(ready|away)\s+[1-9]\d* photos?\s*){3}/)
   }
   await untilShown(volunteer, /You have converted [1-9]/)
 }

@@ -1,0 +1,97 @@
+// Stores the album. Each selection of files is one job, and one node with the names of the files.
+import { JobIncompleteError, type Keeper, TaskError } from 'tabkeeper'
+
+export const QUEUE = 'photos'
+export const ALBUM = '/album'
+const YEAR = 365 * 86_400_000
+/** A selection must fit into one node. This is enough for about 15,000 files. */
+const SELECTION_BYTES_MAX = 900_000
+
+export interface Selection {
+  /** The id of the job, and the name of the node. */
+  readonly id: string
+  readonly addedAt: number
+  /** The job's inputs, in their order. */
+  readonly photos: readonly Entry[]
+  /** The files that are not JPEGs. */
+  readonly skipped: readonly Entry[]
+}
+
+type Entry = readonly [path: string, size: number]
+
+export interface Converted {
+  readonly index: number
+  readonly path: string
+  readonly image: Blob
+}
+
+/** Adds the files that the album lacks, and resolves with their number once all are stored. */
+export async function addFiles(
+  keeper: Keeper,
+  album: readonly Selection[],
+  chosen: readonly { path: string; file: File }[],
+): Promise<number> {
+  const entries = chosen.map(({ path, file }): Entry => [path, file.size])
+  const files = new Map(chosen.map(({ file }, at) => [String(entries[at]), file]))
+  const fileOf = (entry: Entry) => files.get(String(entry))
+  const start = ({ id, photos }: Selection) =>
+    keeper
+      .queue(QUEUE)
+      .map('convert', photos.map(fileOf), { id, shared: { quality: 75 }, keepFor: YEAR, keepAwake: true })
+
+  // With a known id, `map` adds only the inputs that are missing, such as after a reload.
+  const jobs = await Promise.all(album.filter(({ photos }) => photos.length > 0 && photos.every(fileOf)).map(start))
+
+  const known = new Set(album.flatMap(({ photos, skipped }) => [...photos, ...skipped]).map(String))
+  const fresh = entries.filter((entry) => !known.has(String(entry)))
+  if (fresh.length > 0) {
+    const selection = await select(fresh, (entry) => fileOf(entry)?.type === 'image/jpeg')
+    if (selection.photos.length > 0) jobs.push(await start(selection))
+    await keeper.create(`${ALBUM}/${selection.id}`, JSON.stringify(selection), { parents: true, ifMissing: true })
+  }
+  await Promise.all(jobs.map((job) => job.added))
+  return fresh.length
+}
+
+/** The same files get the same id, so dropping a folder twice starts only one job. */
+async function select(entries: readonly Entry[], isPhoto: (entry: Entry) => boolean): Promise<Selection> {
+  const { compare } = new Intl.Collator('en', { numeric: true })
+  const sorted = entries.toSorted(([a], [b]) => compare(a, b))
+  const bytes = new TextEncoder().encode(JSON.stringify(sorted))
+  if (bytes.length > SELECTION_BYTES_MAX) throw new Error('These are too many files. Add them in several parts.')
+  const id = new DataView(await crypto.subtle.digest('SHA-256', bytes)).getBigUint64(0).toString(36)
+  return { id, addedAt: Date.now(), photos: sorted.filter(isPhoto), skipped: sorted.filter((one) => !isPhoto(one)) }
+}
+
+/** Yields the results in order. The library fetches only a few ahead of the caller. */
+export async function* converted(
+  keeper: Keeper,
+  { id, photos }: Selection,
+  signal: AbortSignal,
+): AsyncGenerator<Converted> {
+  const job = await keeper.queue(QUEUE).job<Blob>(id)
+  try {
+    for await (const { index, value } of job?.results({ ordered: true, signal }) ?? [])
+      yield { index, path: photos[index]![0], image: value }
+  } catch (error) {
+    // These errors follow the last result, and the page already shows which photos are missing.
+    if (!(error instanceof TaskError || error instanceof JobIncompleteError)) throw error
+  }
+}
+
+/** Returns a line for each photo that has failed. */
+export async function failures(keeper: Keeper, { id, photos }: Selection): Promise<string[]> {
+  const job = await keeper.queue(QUEUE).job(id)
+  const failed = (await job?.failures()) ?? []
+  return failed.map(({ index, failure }) => `${photos[index]![0]}: ${failure.message}`)
+}
+
+/** Converts the failed photos again, and those whose result only an absent device has. */
+export async function retry(keeper: Keeper): Promise<void> {
+  for (const job of await keeper.queue(QUEUE).jobs()) await job.retry()
+}
+
+export async function clear(keeper: Keeper, album: readonly Selection[]): Promise<void> {
+  const jobs = await keeper.queue(QUEUE).jobs()
+  await Promise.all([...jobs.map((job) => job.delete()), ...album.map(({ id }) => keeper.delete(`${ALBUM}/${id}`))])
+}

@@ -1,0 +1,87 @@
+// Saves the album as a ZIP file. A download that starts during a job ends with its last photo.
+import { downloadZip } from 'client-zip'
+import { useState } from 'react'
+import type { Keeper } from 'tabkeeper'
+import { Action } from './action.tsx'
+import { converted, retry, type Selection } from './album.ts'
+import { count } from './status.ts'
+
+declare const showSaveFilePicker: ((options: { suggestedName: string }) => Promise<FileSystemFileHandle>) | undefined
+
+const FILE_NAME = 'photos.zip'
+/** After this many milliseconds without a photo, the page explains what it waits for. */
+const STALLED_AFTER = 10_000
+
+export function Download({ keeper, album }: { keeper: Keeper; album: readonly Selection[] }) {
+  const [running, setRunning] = useState<AbortController>()
+  const [isStalled, setStalled] = useState(false)
+  const [note, setNote] = useState('')
+
+  async function download() {
+    const stop = new AbortController()
+    const names = new Set<string>()
+    let timer: ReturnType<typeof setTimeout> | undefined
+    function report() {
+      setRunning(stop)
+      setNote(`Saving: ${count(names.size, 'photo')} so far. Keep this page open.`)
+      setStalled(false)
+      clearTimeout(timer)
+      timer = setTimeout(() => setStalled(true), STALLED_AFTER)
+    }
+    async function* entries() {
+      report()
+      for (const selection of album)
+        for await (const { path, image } of converted(keeper, selection, stop.signal)) {
+          report()
+          yield { name: takeName(path, names), input: image }
+        }
+    }
+    try {
+      await save(() => downloadZip(entries()))
+      setNote(`Saved ${count(names.size, 'photo')}.`)
+    } catch (error) {
+      setNote('')
+      // Closing the browser's dialog causes an AbortError.
+      if (!stop.signal.aborted && (error as Error).name !== 'AbortError') throw error
+    } finally {
+      stop.abort()
+      clearTimeout(timer)
+      setRunning(undefined)
+      setStalled(false)
+    }
+  }
+
+  return (
+    <>
+      <Action className="primary" run={download}>
+        Download all
+      </Action>
+      {running && <Action run={async () => running.abort()}>Cancel download</Action>}
+      {isStalled && <Action run={() => retry(keeper)}>Convert missing photos</Action>}
+      <p className="hint">
+        {isStalled ? 'The next photo is still being converted, or is on a device that is away.' : note}
+      </p>
+    </>
+  )
+}
+
+/** Returns a name that is not taken, even on a file system that ignores case. */
+function takeName(path: string, taken: Set<string>): string {
+  const stem = path.replace(/\.jpe?g$/i, '')
+  let name = `${stem}.webp`
+  for (let n = 2; taken.has(name.toLowerCase()); n++) name = `${stem} (${n}).webp`
+  taken.add(name.toLowerCase())
+  return name
+}
+
+/** Streams into a file where the browser can. Other browsers first collect the whole file. */
+async function save(zip: () => Response): Promise<void> {
+  if (typeof showSaveFilePicker === 'function') {
+    const handle = await showSaveFilePicker({ suggestedName: FILE_NAME })
+    const file = await handle.createWritable()
+    return zip().body!.pipeTo(file)
+  }
+  const href = URL.createObjectURL(await zip().blob())
+  Object.assign(document.createElement('a'), { href, download: FILE_NAME }).click()
+  setTimeout(() => URL.revokeObjectURL(href), 60_000)
+}
