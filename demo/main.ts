@@ -46,6 +46,7 @@ const chosenSamples = (): number => Number(byId('samples', HTMLSelectElement).va
  */
 export function runPage(): void {
   const options = new URLSearchParams(location.search)
+  const embedded = Number(options.get('frames') ?? (invited ? 0 : 2))
   const gossip = new GossipChannel()
   const frames = new Frames(byId('frames', HTMLElement))
   const narrator = new Narrator(byId('now', HTMLElement), byId('log', HTMLElement))
@@ -82,6 +83,8 @@ export function runPage(): void {
   /** "Kill the leader" waits for a leader. */
   let isKilling = false
   let isRacing = false
+  /** The page causes no election before the visitor has killed a member. */
+  let hasKilled = false
   const handover = new Handover()
 
   const ownMember = new OwnMember('page', gossip, {
@@ -103,7 +106,7 @@ export function runPage(): void {
       view = status
       draw()
       const here = roster.members.map(({ replica }) => replica)
-      if (ownMember.session !== null && handover.isDue(status, frames.replicas, here))
+      if (hasKilled && ownMember.session !== null && handover.isDue(status, frames.replicas, here))
         handover.ask(ownMember.session, status.epoch).catch(failed)
     },
     state(change) {
@@ -124,7 +127,7 @@ export function runPage(): void {
   })
 
   /**
-   * If this page starts a picture, the members in its frames join when a tile of it is done; else
+   * If this page starts a picture, the remaining frames join when a tile of it is done; else
    * immediately.
    */
   async function begin(session: MemberSession): Promise<void> {
@@ -132,8 +135,7 @@ export function runPage(): void {
       if (options.get('auto') === '0') return
       if (!(await isRunning(session))) await job.reach(await start(), 1)
     } finally {
-      const embedded = Number(options.get('frames') ?? (invited ? 0 : 2))
-      for (let i = 0; i < embedded; i++) frames.add()
+      for (let i = 1; i < embedded; i++) frames.add()
     }
   }
 
@@ -198,6 +200,7 @@ export function runPage(): void {
   }
 
   function wasKilled(replica: number): void {
+    hasKilled = true
     const name = roster.nameOf(replica)
     story.killed(replica, name === null ? 0 : job.inHand(name), job.complete)
     if (name !== null) job.gone(name)
@@ -297,5 +300,7 @@ export function runPage(): void {
 
   pill('forming', 'starting')
   draw()
-  void ownMember.run()
+  // The first member leads. If that is a frame, the visitor can kill it while this page watches.
+  const first = embedded > 0 ? frames.addFirst() : Promise.resolve()
+  void first.then(() => ownMember.run())
 }

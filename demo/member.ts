@@ -4,13 +4,17 @@ import { OwnMember } from './own-member.ts'
 /** A message from a frame to the page that contains it. */
 export interface FrameMessage {
   readonly kind: 'member'
-  readonly replica: number
+  /** Null if the frame cannot join. */
+  readonly replica: number | null
 }
 
 /** Runs a frame: one member that shows nothing. */
 export function runMember(): void {
+  const report = (replica: number | null): void =>
+    parent.postMessage({ kind: 'member', replica } satisfies FrameMessage, location.origin)
   const member = new OwnMember('frame', new GossipChannel(), {
-    opened: ({ replica }) => parent.postMessage({ kind: 'member', replica } satisfies FrameMessage, location.origin),
+    opened: ({ replica }) => report(replica),
+    failed: () => report(null),
   })
   void member.run()
 }

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type {} from '../../demo/handle.ts'
+import { checkAppearance } from './appearance.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 const stateOf = (page: Page) => page.evaluate(() => globalThis.tabkeeperDemo.state())
@@ -42,6 +43,33 @@ test('opening the page is enough: a picture appears, others join, and all of it 
   await expect(page.getByRole('treeitem', { name: /note/ })).toBeVisible()
   await page.getByRole('tab', { name: 'Nodes' }).press('Home')
   await expect(page.getByRole('list', { name: 'Members' })).toContainText(new RegExp(`${leader}.*leads`))
+})
+
+test('a visitor who only watches sees no election, also after a reload @slow', async ({ context, openPage }) => {
+  test.setTimeout(120_000)
+  const shown = new Set<string>()
+  await context.exposeFunction('noteShown', (text: string) => void shown.add(text))
+  await context.addInitScript(`new MutationObserver(() => {
+    for (const one of document.querySelectorAll('#state, #ring-hint, #now'))
+      if (one.noted !== one.textContent) noteShown(one.noted = one.textContent)
+  }).observe(document, { childList: true, subtree: true })`)
+  const page = await openPage('/?samples=1')
+  for (const visit of ['first', 'second']) {
+    if (visit === 'second') await page.reload()
+    await page.waitForFunction(() => 'tabkeeperDemo' in globalThis)
+    await expect.poll(() => stateOf(page), { timeout: 50_000 }).toMatchObject({ voters: 3, members: 3, complete: true })
+    await page.waitForTimeout(1500)
+    expect.soft([...shown].join('\n'), visit).not.toMatch(/suspended|elect|No member leads|leads now.*leads now/s)
+    expect(shown).toContain('connected')
+    shown.clear()
+  }
+})
+
+test('the page is accessible on wide and narrow screens, light and dark @slow', async ({ openPage }, info) => {
+  test.setTimeout(120_000)
+  const page = await openDemo(openPage, '/?samples=1')
+  await expect.poll(() => stateOf(page), { timeout: 60_000 }).toMatchObject({ members: 3, complete: true })
+  await checkAppearance(page, info)
 })
 
 test('the leader is killed: the page shows which tab took over and when, and that no tile was lost @slow', async ({
@@ -92,7 +120,14 @@ test('on a phone the first screen has the picture and the tabs, and nothing is w
     const wide = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)
     expect(wide).toBe(0)
   }
-  for (const part of ['.tagline', '#picture', '#kill-leader', '#ring'])
+  for (const part of [
+    '.tagline',
+    'header [href*=convert-photos]',
+    'header [href*=outbox]',
+    '#picture',
+    '#kill-leader',
+    '#ring',
+  ])
     await expect(page.locator(part)).toBeInViewport({ ratio: 1 })
 })
 
