@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { killFamily } from '../../engines/process.ts'
 import { suspend } from '../faults.ts'
+import { NODE_FAULTS } from './node-member.ts'
 import type { Device, Pool, Tab } from './pool.ts'
 
 interface Strike {
@@ -49,7 +50,15 @@ export const JOB_FAULTS: Readonly<Record<string, (strike: Strike) => Promise<voi
 export function jobFaultsOf(engine: string | undefined): readonly string[] {
   const common = ['close a tab', 'reload a tab']
   if (engine === undefined)
-    return [...common, 'crash a tab', 'suspend a tab', 'suspend the browser', 'kill the browser', 'kill the server']
+    return [
+      ...common,
+      'crash a tab',
+      'suspend a tab',
+      'suspend the browser',
+      'kill the browser',
+      'kill the server',
+      ...Object.keys(NODE_FAULTS),
+    ]
   // Only WebKit has its storage in a process that it can survive.
   return [
     ...common,

@@ -64,6 +64,8 @@ export async function beMember({ name, server }: { name: string; server: string 
   for (const { ended } of services) ended.catch((error) => say(`Ended: ${error}`))
 }
 
+export const inviteMember = (): Promise<string> => window.keeper.invitation()
+
 export const invite = (): Promise<string> =>
   window.keeper.invitation({ role: 'worker', queue: 'work', tasks: ['file', 'short'] })
 

@@ -2,6 +2,7 @@ import { Lifetime } from '../../../../src/base/lifetime.ts'
 import type { Engine } from '../../engines/engines.ts'
 import type { ServerHost } from '../../servers/hosts.ts'
 import { chromiumBrowser, engineBrowser, type JobBrowser, type JobPage } from './browsers.ts'
+import { NodeMember } from './node-member.ts'
 
 type Operations = typeof import('./page.ts')
 export type Name = keyof Operations
@@ -29,13 +30,15 @@ export interface Device {
 }
 
 /**
- * Two Chromiums with two tabs each, a guest in a third one, and a signaling server. Or only two tabs
- * of another engine, so that no other browser can make up for what its storage loses.
+ * Two Chromiums with two tabs each, a guest in a third one, a member in Node, and a signaling server.
+ * Or only two tabs of another engine, so that no other device can make up for what its storage loses.
  */
 export class Pool {
   readonly server: ServerHost | null
   readonly members: readonly Device[]
   readonly guest: Device | null
+  /** Null until `admitNode`. */
+  node: NodeMember | null = null
   readonly devices: readonly Device[]
   readonly alarms: string[] = []
   /** The calls that have failed on a healthy page. */
@@ -64,7 +67,7 @@ export class Pool {
   #heard(line: string): void {
     this.log(line)
     const isLive = ({ tabs }: Device): boolean => [...tabs].some(({ name }) => line.startsWith(`${name} `))
-    if (ALARMS.test(line) && this.devices.some(isLive)) this.alarms.push(line)
+    if (ALARMS.test(line) && (line.startsWith('Node ') || this.devices.some(isLive))) this.alarms.push(line)
   }
 
   get readyTabs(): readonly Tab[] {
@@ -79,6 +82,11 @@ export class Pool {
   async admitGuest(guest: Device, link: string): Promise<void> {
     this.#link = link
     await this.fill(guest)
+  }
+
+  admitNode(link: string): void {
+    this.node = new NodeMember((line) => this.#heard(line))
+    this.node.start(link)
   }
 
   /** Starts the browser and opens its tabs, as far as they are missing. */
@@ -141,6 +149,7 @@ export class Pool {
       await this.kill(device)
       await device.browser.end()
     }
+    await this.node?.end()
     await this.server?.end()
   }
 }

@@ -4,6 +4,7 @@ import { Random } from '../../../simulation/random.ts'
 import { within } from '../cluster.ts'
 import { type Report, until } from '../run.ts'
 import { JOB_FAULTS } from './faults.ts'
+import { NODE_FAULTS } from './node-member.ts'
 import type { JobName } from './page.ts'
 import type { Device, Pool, Tab, Value } from './pool.ts'
 
@@ -22,7 +23,7 @@ class JobsRun {
     this.#seed = seed
   }
 
-  async #start(): Promise<void> {
+  async #start(hasNode: boolean): Promise<void> {
     const pool = this.#pool
     await pool.server?.start('--first-start')
     for (const device of pool.devices) {
@@ -31,6 +32,10 @@ class JobsRun {
       if (!(await until(PATIENCE_MS, async () => [...device.tabs].every(({ isReady }) => isReady))))
         throw new Error(`${device.name} did not open:\n${pool.trace.join('\n')}`)
     }
+    if (!hasNode) return
+    pool.admitNode((await pool.call(pool.readyTabs[0] as Tab, 'inviteMember'))?.value ?? '')
+    if (!(await until(PATIENCE_MS, async () => pool.node?.isReady === true)))
+      throw new Error(`Node did not open:\n${pool.trace.join('\n')}`)
   }
 
   /** Repeats a step on random pages until one has done it, as the guide advises. */
@@ -67,11 +72,26 @@ class JobsRun {
   async #strike(device: Device, names: readonly string[], end: number): Promise<void> {
     const pool = this.#pool
     const random = new Random(this.#seed, device.name)
-    const own = names.filter((name) => name !== 'kill the server' || device === pool.guest)
+    const own = names.filter((name) => !(name in NODE_FAULTS) && (name !== 'kill the server' || device === pool.guest))
     while (own.length > 0 && pool.failures.length === 0) {
       await sleep(Math.min(random.int(3000, 13_000), Math.max(0, end - performance.now()) + 10))
       if (performance.now() >= end) return
       await this.#strikeOnce(device, random.pick(own), random, [1000, 3000, 7000, 13_000])
+    }
+  }
+
+  async #strikeNode(names: readonly string[], end: number): Promise<void> {
+    const pool = this.#pool
+    const random = new Random(this.#seed, 'Node')
+    const own = Object.entries(NODE_FAULTS).filter(([name]) => names.includes(name))
+    while (pool.node !== null && own.length > 0 && pool.failures.length === 0) {
+      await sleep(Math.min(random.int(8000, 18_000), Math.max(0, end - performance.now()) + 10))
+      if (performance.now() >= end) return
+      const [name, signal] = random.pick(own)
+      const ms = random.pick([1000, 3000, 7000, 13_000])
+      pool.log(`FAULT ${name}: ${ms} ms`)
+      this.counts.faults += 1
+      await pool.node.strike(signal, ms)
     }
   }
 
@@ -115,22 +135,24 @@ class JobsRun {
 
   async play(seconds: number, names: readonly string[]): Promise<Report['violations']> {
     const pool = this.#pool
-    await this.#start()
+    // Node attracts the copies of files, so even seeds test the browsers without it.
+    await this.#start(pool.server !== null && this.#seed % 2 === 1)
     const working = Promise.all([this.#work('file'), this.#work('short')])
     const end = performance.now() + 1000 * seconds
     try {
-      await Promise.all(
-        pool.devices.map((device) =>
+      await Promise.all([
+        this.#strikeNode(names, end),
+        ...pool.devices.map((device) =>
           pool.devices.length === 1 ? this.#strikeInTurn(device, names, end) : this.#strike(device, names, end),
         ),
-      )
+      ])
       this.#phase = 'finishing'
       const open = (await within(PATIENCE_MS, working)) ? [] : [...(await this.#askAll('reasons')), 'a call waits']
       let left: string[] = []
       if (open.length === 0 && pool.failures.length === 0)
         await until(PATIENCE_MS, async () => {
           await sleep(2000)
-          left = await this.#askAll('leftovers')
+          left = [...(await this.#askAll('leftovers')), ...(pool.node?.storedFiles ?? [])]
           return left.length === 0
         })
       for (const line of [...open, ...left]) pool.log(line)
@@ -153,7 +175,11 @@ export async function runJobs(pool: Pool, seed: number, seconds: number, names: 
   try {
     const violations = await run.play(seconds, names)
     const { faults, jobs, byGuest } = run.counts
-    return { violations, summary: `${faults} faults, ${jobs} jobs, ${byGuest} items by the guest`, trace: pool.trace }
+    return {
+      violations,
+      summary: `${faults} faults, ${jobs} jobs, ${byGuest} items by the guest, ${pool.node?.runs ?? 0} runs in Node`,
+      trace: pool.trace,
+    }
   } finally {
     await pool.end()
   }

@@ -1,0 +1,79 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { CLI } from '../../../fixtures/prebuilt.ts'
+import { within } from '../cluster.ts'
+import { suspend } from '../faults.ts'
+
+const HANDLERS = fileURLToPath(new URL('./node-handlers.ts', import.meta.url))
+const WITH_TSX = CLI.includes('--import') ? [] : ['--import', createRequire(import.meta.url).resolve('tsx')]
+const EXITS_WITHIN = 60_000
+
+/** The signal of each fault that strikes the member in Node. */
+export const NODE_FAULTS: Readonly<Record<string, NodeJS.Signals>> = {
+  'kill Node': 'SIGKILL',
+  'stop Node': 'SIGTERM',
+  'suspend Node': 'SIGSTOP',
+}
+
+/** A member that runs `tabkeeper work`. Its folder outlives its processes. */
+export class NodeMember {
+  /** The number of tasks that its handlers have finished. */
+  runs = 0
+  isReady = false
+  readonly #data = mkdtempSync(join(tmpdir(), 'tabkeeper-nemesis-'))
+  readonly #onlog: (line: string) => void
+  #link = ''
+  #process: ChildProcess | null = null
+  #exited: Promise<true> = Promise.resolve(true)
+
+  constructor(onlog: (line: string) => void) {
+    this.#onlog = onlog
+  }
+
+  get storedFiles(): readonly string[] {
+    const folder = join(this.#data, 'files')
+    return existsSync(folder) ? readdirSync(folder).map((id) => `Node stores ${id}`) : []
+  }
+
+  start(link = this.#link): void {
+    this.#link = link
+    const args = ['work', HANDLERS, '--data', this.#data, '--queue', 'work', '--slots', '1', '--always-on']
+    const child = spawn(process.execPath, [...WITH_TSX, ...CLI, ...args], {
+      env: { ...process.env, TABKEEPER_LINK: link },
+    })
+    this.#process = child
+    for (const stream of [child.stdout, child.stderr])
+      createInterface(stream).on('line', (line) => {
+        this.isReady ||= line.startsWith('working')
+        if (line.startsWith('finished')) this.runs++
+        else if (!line.startsWith('started')) this.#onlog(`Node ${line}`)
+      })
+    this.#exited = new Promise((resolve) =>
+      child.once('exit', (code, signal) => {
+        if (!child.killed || code) this.#onlog(`Node Ended: it has exited with ${code ?? signal}`)
+        resolve(true)
+      }),
+    )
+  }
+
+  async strike(signal: NodeJS.Signals, ms: number): Promise<void> {
+    const child = this.#process as ChildProcess
+    if (signal === 'SIGSTOP') return suspend(child.pid as number, ms)
+    child.kill(signal)
+    if (!(await within(EXITS_WITHIN, this.#exited))) return this.#onlog(`Node Ended: it ignores ${signal}`)
+    await sleep(ms / 3)
+    this.start()
+  }
+
+  async end(): Promise<void> {
+    this.#process?.kill('SIGKILL')
+    await this.#exited
+    rmSync(this.#data, { recursive: true, force: true, maxRetries: 5 })
+  }
+}
