@@ -63,9 +63,13 @@ test('processes that are never on together take turns, because none takes the vo
 })
 
 test('members share channels, calls and leadership, and the one that is always on gets the copies', async () => {
-  const a = await device({ ...(await group()), create: 'always', device: 'first' })
+  const options = await group()
+  const a = await device({ ...options, create: 'always' })
   const link = await a.invitation()
-  const [b, c] = await Promise.all([device(link), device(link, { alwaysOn: true })])
+  const [b, c] = await Promise.all([
+    device({ ...options, create: 'never', device: 'second' }),
+    device(link, { alwaysOn: true }),
+  ])
   await b.services.offer('math', { double: (n = 0) => 2 * n })
   expect(await (await a.services.get<{ double(n: number): number }>('math')).double(4)).toBe(8)
   const heard = new Promise((resolve) => c.channel('chat').addEventListener('message', ({ data }) => resolve(data)))
@@ -73,7 +77,7 @@ test('members share channels, calls and leadership, and the one that is always o
   await expect.poll(() => chat.others.length, PATIENCE).toBe(1)
   chat.postMessage('hello')
   expect(await heard).toBe('hello')
-  await expect.poll(async () => Object.values((await b.inspect()).devices ?? {}), PATIENCE).toContain('first')
+  await expect.poll(async () => Object.values((await b.inspect()).devices ?? {}), PATIENCE).toContain('second')
 
   // Members announce their stores only once the ensemble has a file.
   await a.queue('q').add('none', new Blob(['first']))

@@ -68,9 +68,10 @@ test.each(['member', 'guest'] as const)('as a %s it runs tasks, and returns them
   expect(await task.result()).toBe('returned')
 })
 
-test('after kill -9, neither a blocked child, nor its program, nor its files remain', async () => {
-  const { queue, links } = await owner()
-  const command = work(links.member, MODULE, '--queue', 'q', '--data', folder())
+test('after kill -9, neither a blocked child, nor its program, nor its files or session remain', async () => {
+  const { keeper, queue, links } = await owner()
+  const data = folder()
+  const command = work(links.member, MODULE, '--queue', 'q', '--data', data)
   const report = join(folder(), 'report')
   await queue.add('hang', report)
   const [path, ...pids] = await hanging(report)
@@ -78,4 +79,8 @@ test('after kill -9, neither a blocked child, nor its program, nor its files rem
   command.kill('SIGKILL')
   await untilEnded(pids)
   expect(existsSync(dirname(path))).toBe(false)
+  // The folder's next keeper ends the dead one's session before it gets its own.
+  const workers = async (): Promise<number> => keeper.sync().then(() => keeper.getAllChildrenNumber('/tk/q/q/w'))
+  await (await device(links.member, { data })).create('/back')
+  expect(await workers()).toBe(0)
 })
