@@ -1,6 +1,11 @@
 import { strict as assert } from 'node:assert'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { CLI } from '../../fixtures/prebuilt.ts'
 import type { Tab } from './device.ts'
 import type { Ground } from './ground.ts'
 import { inspect, startWriting, stopWriting, until, write } from './in-tab.ts'
@@ -143,9 +148,44 @@ async function photosWhileMoving({ network, laptop, phone, guest }: Homes, route
   assert.equal(await connectionsOf(guest), route === 'direct' ? 1 : 0)
 }
 
+/** A member in Node joins in the third home and runs photos. Its crash then stops nobody. */
+async function photosWithNode({ network, laptop, phone }: Homes, route: 'direct' | 'relayed'): Promise<void> {
+  const data = mkdtempSync(join(tmpdir(), 'tabkeeper-homes-'))
+  const handlers = fileURLToPath(new URL('./node-handlers.ts', import.meta.url))
+  const args = ['--import', 'tsx', CLI.at(-1) as string, 'work', handlers, '--data', data, '--device', 'desktop']
+  const env = { ...process.env, TABKEEPER_LINK: await laptop.evaluate(() => window.keeper.invitation()) }
+  const node = spawn(...network.on('guest', process.execPath, ...args), { env, stdio: ['ignore', 'pipe', 'inherit'] })
+  const exited = once(node, 'exit')
+  let output = ''
+  node.stdout.on('data', (text) => {
+    output += text
+  })
+  try {
+    await until(`a member in Node whose link is ${route}`, 90_000, async () => {
+      const { links, devices } = await laptop.evaluate(() => window.keeper.inspect())
+      const link = links.find(({ peer }) => devices?.[peer] === 'desktop')
+      return link?.route === route && output.includes('working') ? null : output + JSON.stringify(links)
+    })
+    await until('a photo in Node', 90_000, async () => {
+      assert.equal(await runJob(phone, 8, 100_000), 'right')
+      return output.includes('finished hash') ? null : output
+    })
+  } finally {
+    node.kill('SIGKILL')
+    await exited
+    rmSync(data, { recursive: true, force: true })
+  }
+  await write(phone, '/without-node')
+}
+
 export const homes = (ground: Ground): Promise<void> =>
-  ground.report.check('three homes run a job over direct links, while the phone changes its address', () =>
-    withHomes(ground, 'ordinary', 0.005, (homes) => photosWhileMoving(homes, 'direct')),
+  ground.report.check(
+    'three homes run a job over direct links, while the phone changes its address, and with Node',
+    () =>
+      withHomes(ground, 'ordinary', 0.005, async (homes) => {
+        await photosWhileMoving(homes, 'direct')
+        await photosWithNode(homes, 'direct')
+      }),
   )
 
 export const symmetric = (ground: Ground): Promise<void> =>
@@ -154,6 +194,7 @@ export const symmetric = (ground: Ground): Promise<void> =>
       await photosWhileMoving(homes, 'relayed')
       await joinBy(homes.guest, await homes.laptop.evaluate(() => window.keeper.invitation({ role: 'client' })))
       assert.equal(await runJob(homes.guest, 2, 400_000), 'right')
+      await photosWithNode(homes, 'relayed')
     }),
   )
 

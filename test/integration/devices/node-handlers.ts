@@ -1,0 +1,10 @@
+// What the member in Node runs in the three homes.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { serveTasks } from '../../../src/tasks/worker/serve-tasks.ts'
+
+serveTasks({
+  async hash(photo: Blob) {
+    await sleep(1000)
+    return new Uint8Array(await crypto.subtle.digest('SHA-256', await photo.arrayBuffer())).join()
+  },
+})
