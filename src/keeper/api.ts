@@ -169,6 +169,7 @@ export interface KeeperEvents {
    *   because its disk is full or a quota is reached. A device that opens the ensemble alone may
    *   lack the latest writes.
    * - `DeviceFull`: another device has no space for the files of tasks, and gets no copies for now.
+   *   Without `peer`, this browser is nearly full, and refuses writes that add data.
    * - `BadPeer`: another process has violated the protocol, and was disconnected or ignored.
    * - `Incompatible`: a page or gateway of an older release was refused. Reload or update it.
    * - `StorageFailed`, `WorkerFailed`, `UpdateNeeded`: this page's replica has stopped. After
