@@ -177,8 +177,8 @@ function assignBatch(
   const postponed: Candidate[] = []
   let mayPostpone = true
   while (assigns.length < ASSIGN_BATCH && hasRoom() && ready.isOpen) {
-    const nextPriority = candidates.peek()?.first.head.priority ?? Number.POSITIVE_INFINITY
-    if (postponed.some(({ first }) => first.head.priority < nextPriority)) {
+    const nextPriority = candidates.peek()?.first.task.priority ?? Number.POSITIVE_INFINITY
+    if (postponed.some(({ first }) => first.task.priority < nextPriority)) {
       for (const { demand } of postponed.splice(0)) addCandidate(demand)
       mayPostpone = false
     }

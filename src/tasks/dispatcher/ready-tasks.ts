@@ -10,8 +10,8 @@ import { RateBook, rateKeyOf, WHOLE_QUEUE } from './rate-book.ts'
  * is a set of tasks, chosen by the application, with its own fair share and limits.
  *
  * All tasks that can go to the same workers form a *demand*, and are in one DemandQueue. It has a
- * GroupQueue for each task group, and a heap of their *heads* (first tasks). To *rank* a GroupQueue
- * is to put its current head into that heap. So adding or taking a task costs O(log n), and never
+ * GroupQueue for each task group, and a heap of their *heads*. A head is a queue's first
+ * task, together with its group's pass. So adding or taking a task costs O(log n), and never
  * scans all tasks or groups.
  *
  * Groups take turns by stride scheduling: the group with the lowest `pass` is next, and each start
@@ -45,7 +45,7 @@ class GroupQueue {
   readonly #all: Entries
   readonly tasks = new Heap<Entry>(({ facts: a }, { facts: b }) => compareTasks(a, b) < 0)
   /**
-   * Incremented when the queue is ranked again or its group is held. Heads with an older stamp are
+   * Incremented when the queue gets a new head or its group is held. Heads with an older stamp are
    * stale.
    */
   stamp = 0
@@ -66,7 +66,7 @@ class GroupQueue {
     this.#all.count--
   }
 
-  head(): TaskFacts | null {
+  firstTask(): TaskFacts | null {
     for (;;) {
       const top = this.tasks.peek()
       if (top === undefined) return null
@@ -75,7 +75,7 @@ class GroupQueue {
     }
   }
 
-  /** Removes all stale entries, including those behind the head. */
+  /** Removes all stale entries, including those behind the first task. */
   sweep(): void {
     const before = this.tasks.size
     this.tasks.sweep((entry) => entry.isLive())
@@ -86,18 +86,18 @@ class GroupQueue {
 const compareTasks = (a: TaskFacts, b: TaskFacts): number => a.priority - b.priority || compareAge(a, b)
 
 /**
- * The first task of a GroupQueue, with its rank among the other groups of the same demand. It
+ * The first task of a GroupQueue, with its place among the other groups of the same demand. It
  * becomes stale once the group starts another task or the queue has a different first task.
  */
 export interface QueueHead {
   readonly queue: GroupQueue
   readonly stamp: number
   readonly pass: number
-  readonly head: TaskFacts
+  readonly task: TaskFacts
 }
 
 export const isBefore = (a: QueueHead, b: QueueHead): boolean =>
-  a.pass < b.pass || (a.pass === b.pass && compareTasks(a.head, b.head) < 0)
+  a.pass < b.pass || (a.pass === b.pass && compareTasks(a.task, b.task) < 0)
 
 /**
  * All waiting tasks that can go to the same workers. They need the same handler (`name`) and
@@ -125,16 +125,16 @@ export class DemandQueue {
     this.unfit = unfit
   }
 
-  /** Returns the first task across all groups. Drops stale heads and ranks their queues again. */
+  /** Returns the first task across all groups. Replaces stale heads. */
   top(): QueueHead | null {
     for (;;) {
       const first = this.heads.peek()
       if (first === undefined) return null
-      const { queue, stamp, pass, head } = first
+      const { queue, stamp, pass, task } = first
       const isCurrent = stamp === queue.stamp
-      if (isCurrent && pass === queue.group.pass && queue.head() === head) return first
+      if (isCurrent && pass === queue.group.pass && queue.firstTask() === task) return first
       this.heads.pop()
-      if (isCurrent) queue.group.rank(queue)
+      if (isCurrent) queue.group.refreshHead(queue)
     }
   }
 }
@@ -161,7 +161,7 @@ class Group {
   rate: Rate | null = null
   running = 0
   /**
-   * While true, none of the group's tasks is ranked. Cleared when one of its running tasks ends,
+   * While true, the group's queues have no heads. Cleared when one of its running tasks ends,
    * its rate limit allows another start, or the queue's configuration changes.
    */
   isHeld = false
@@ -178,19 +178,19 @@ class Group {
   }
 
   /** Puts the first task of this queue among the heads of its demand, unless the group is held. */
-  rank(queue: GroupQueue): void {
+  refreshHead(queue: GroupQueue): void {
     queue.stamp++
-    const head = queue.head()
-    if (head === null) {
+    const task = queue.firstTask()
+    if (task === null) {
       this.queues.delete(queue)
       queue.demand.groups.delete(this.name)
-    } else if (!this.isHeld && !(this.isOrdered && this.between > 0 && !head.hasBegun)) {
-      queue.demand.heads.push({ queue, stamp: queue.stamp, pass: this.pass, head })
+    } else if (!this.isHeld && !(this.isOrdered && this.between > 0 && !task.hasBegun)) {
+      queue.demand.heads.push({ queue, stamp: queue.stamp, pass: this.pass, task })
     }
   }
 
-  rankAll(): void {
-    for (const queue of [...this.queues]) this.rank(queue)
+  refreshHeads(): void {
+    for (const queue of [...this.queues]) this.refreshHead(queue)
   }
 
   hold(): void {
@@ -210,7 +210,7 @@ class Group {
     if (!this.isHeld) return
     this.isHeld = false
     this.pass = Math.max(this.pass, from)
-    this.rankAll()
+    this.refreshHeads()
   }
 }
 
@@ -243,7 +243,7 @@ export class ReadyTasks {
       const wasOrdered = group.isOrdered
       this.#limit(group)
       group.release(this.#pass)
-      if (group.isOrdered !== wasOrdered) group.rankAll()
+      if (group.isOrdered !== wasOrdered) group.refreshHeads()
     }
   }
 
@@ -268,7 +268,7 @@ export class ReadyTasks {
       demand.heads.sweep(() => false)
       for (const queue of [...demand.groups.values()]) {
         queue.sweep()
-        queue.group.rank(queue)
+        queue.group.refreshHead(queue)
       }
       if (demand.groups.size === 0) this.#demands.delete(demand.key)
     }
@@ -308,17 +308,17 @@ export class ReadyTasks {
       demand.groups.set(groupName, queue)
       group.queues.add(queue)
     }
-    const before = queue.head()
+    const before = queue.firstTask()
     queue.push(entry)
-    if (before === null || compareTasks(entry.facts, before) < 0) group.rank(queue)
+    if (before === null || compareTasks(entry.facts, before) < 0) group.refreshHead(queue)
   }
 
   /** Adjusts the number of the group's tasks that are between two attempts. */
   changeBetween(groupName: string, change: 1 | -1): void {
     const group = this.#group(groupName)
     group.between += change
-    // Rank again when the count leaves or reaches 0, which blocks or unblocks the new tasks.
-    if (group.isOrdered && group.between === (change === 1 ? 1 : 0)) group.rankAll()
+    // Refresh when the count leaves or reaches 0, which blocks or unblocks the new tasks.
+    if (group.isOrdered && group.between === (change === 1 ? 1 : 0)) group.refreshHeads()
     this.#deleteIfIdle(group)
   }
 
@@ -400,7 +400,7 @@ export class ReadyTasks {
       if (group.running >= group.cap) group.hold()
       else {
         const at = this.#readyAt(rateKeyOf(group.name), group.rate)
-        if (at <= this.#now) return first.head
+        if (at <= this.#now) return first.task
         group.hold()
         this.#heldByRate.push({ group, until: at })
       }
@@ -418,6 +418,6 @@ export class ReadyTasks {
     if (group.rate !== null) this.rates.take(rateKeyOf(group.name), group.rate, this.#now)
     if (this.#config.rate !== undefined) this.rates.take(WHOLE_QUEUE, this.#config.rate, this.#now)
     queue.pop()
-    group.rank(queue)
+    group.refreshHead(queue)
   }
 }

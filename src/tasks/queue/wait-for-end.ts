@@ -25,29 +25,17 @@ function waitsOf(client: ZnodeClient): Set<StateListener> {
 }
 
 /**
- * The callbacks of waits that the library has started for its own purposes. `isAwaited` ignores
- * them.
- */
-const inBackground = new WeakSet<object>()
-
-/**
  * Routes one client's watch events to the waits, by the path of the task's record. All watches use
  * the same callback. So a watch that an earlier wait has left behind serves the next wait, and no
  * watch is set twice.
  */
 class RecordWatches {
   readonly #waits = new Map<string, Set<(event: WatchEvent) => void>>()
+  /** How many waits of the application each record has. The library's own waits do not count. */
+  readonly awaited = new Map<string, number>()
 
   readonly onEvent = (event: WatchEvent): void => {
     for (const changed of [...(this.#waits.get(event.path) ?? [])]) changed(event)
-  }
-
-  has(path: string): boolean {
-    return [...(this.#waits.get(path) ?? [])].some((changed) => !inBackground.has(changed))
-  }
-
-  get awaited(): readonly string[] {
-    return [...this.#waits.keys()].filter((path) => this.has(path))
   }
 
   add(path: string, changed: (event: WatchEvent) => void): void {
@@ -71,16 +59,22 @@ function watchesOf(client: ZnodeClient): RecordWatches {
 }
 
 /** True if the application in this page is currently waiting for the task's result. */
-export const isAwaited = (client: ZnodeClient, path: string): boolean => watches.get(client)?.has(path) === true
+export const isAwaited = (client: ZnodeClient, path: string): boolean => watches.get(client)?.awaited.has(path) === true
 
 /** Returns the paths of the records for which `isAwaited` is true. */
-export const awaitedPaths = (client: ZnodeClient): readonly string[] => watchesOf(client).awaited
+export const awaitedPaths = (client: ZnodeClient): readonly string[] => [...watchesOf(client).awaited.keys()]
 
 /** Makes `isAwaited` true for a record until the result is disposed of. */
 export function markAwaited(client: ZnodeClient, path: string): Disposable {
-  const mark = (): void => undefined
-  watchesOf(client).add(path, mark)
-  return { [Symbol.dispose]: () => watchesOf(client).remove(path, mark) }
+  const { awaited } = watchesOf(client)
+  awaited.set(path, (awaited.get(path) ?? 0) + 1)
+  return {
+    [Symbol.dispose]: () => {
+      const left = (awaited.get(path) ?? 0) - 1
+      if (left > 0) awaited.set(path, left)
+      else awaited.delete(path)
+    },
+  }
 }
 
 /**
@@ -158,12 +152,14 @@ function waitInSession(
   const records = watchesOf(client)
   const listeners = waitsOf(client)
   let isOver = false
+  const mark = isBackground ? null : markAwaited(client, path)
   let isReading = false
   // Set if a read was requested while another was in flight.
   let mustReadAgain = false
   const leave = (): void => {
     if (isOver) return
     isOver = true
+    mark?.[Symbol.dispose]()
     records.remove(path, onEvent)
     listeners.delete(onState)
   }
@@ -173,7 +169,7 @@ function waitInSession(
   const onState = (state: ClientState): void => {
     const over = sessionEnd({ state })
     if (over !== null) fail(over)
-    else if (state === 'connected') read(true)
+    else if (state === 'connected') read({ withWatch: true })
   }
   // Handles the result of a read. `isWatched` is true if that read has set a watch.
   const take = (node: { readonly data: Uint8Array | null } | null, isWatched: boolean): void => {
@@ -181,15 +177,16 @@ function waitInSession(
     if (isOver) return
     const record = node === null ? null : decodeRecord(node.data)
     if (record === null || isTerminal(record)) found(record)
-    else if (mustReadAgain || !isWatched) read(!mustReadAgain)
+    else if (mustReadAgain) read({ withWatch: false })
+    else if (!isWatched) read({ withWatch: true })
   }
   const onEvent = (event: WatchEvent): void => {
     // `broughtBy` returns the node that came with the event, if the server sent it.
     const record = readRecord(broughtBy(event)?.data ?? null)
     if (record !== null && isTerminal(record)) found(record)
-    else read(record !== null)
+    else read({ withWatch: record !== null })
   }
-  const read = (withWatch: boolean): void => {
+  const read = ({ withWatch }: { readonly withWatch: boolean }): void => {
     if (isReading) {
       mustReadAgain = true
       return
@@ -201,9 +198,8 @@ function waitInSession(
       .then((node) => take(node, withWatch))
       .catch(fail)
   }
-  if (isBackground) inBackground.add(onEvent)
   records.add(path, onEvent)
   listeners.add(onState)
-  read(true)
+  read({ withWatch: true })
   return leave
 }
