@@ -132,7 +132,10 @@ export type LocalCode =
    * The platform lacks a feature, or the call needs a replica. The message says what is missing.
    */
   | 'Unsupported'
-  /** The log has a newer format, or the versions are incompatible. Reload this page. */
+  /**
+   * The log has a newer format, the versions are incompatible, or a part of the library could not
+   * be downloaded. Reload this page while it is online.
+   */
   | 'UpdateNeeded'
   /** Another ensemble has the same name. Join it by an invitation, or choose another name. */
   | 'EnsembleMismatch'

@@ -1,3 +1,8 @@
 import { testExamples } from './examples.ts'
 
-testExamples('jobs-guide.spec.ts', 'docs/guides/jobs.md', [['the first has 3', '3 2 1', '6'], ['eins zwei'], ['3 5']])
+testExamples('jobs-guide.spec.ts', 'docs/guides/jobs.md', [
+  ['the first has 3', '3 2 1', '6'],
+  ['eins zwei'],
+  ['3 5'],
+  ['ONE TWO SIX'],
+])
