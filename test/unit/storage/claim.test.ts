@@ -400,3 +400,16 @@ describe('claimReplica', () => {
     await expect(claim({ databases: {} as IDBFactory as never })).rejects.toMatchObject({ code: 'Unsupported' })
   })
 })
+
+it('an open log deletes those of closed tabs, unless they are ahead of it', async () => {
+  const { claim, databases } = browser()
+  const [voter, open, closed, ahead] = [await claim(), await claim(), await claim(), await claim()]
+  const { entries } = voter.recovered
+  const later = { zxid: makeZxid(1, 1), kind: 'txn', bytes: utf8('x') } as const
+  await ahead.log.write([{ kind: 'append', entries: [...entries, later] }], STRICT)
+  await Promise.all([closed.release(), ahead.release()])
+  const last = makeZxid(0, 2)
+  await voter.log.deleteUnneeded?.({ config: entries[0] ?? null, currentEpoch: 0, last, committed: last })
+  const kept = [voter, open, ahead].map(({ recovered }) => databaseName('shop', recovered))
+  expect((await databaseNames(databases)).sort()).toEqual(kept.sort())
+})

@@ -77,7 +77,9 @@ async function play(browser: Puppets, scene: Scene, server: ReturnType<typeof HO
       await demandHealthy(after)
       return `${acknowledged} results and ${show(full)}; ${show(here)} ${seconds()} s after the deletion`
     }
-    assert.ok(seconds() < 60, `${show(here)} remain, and ${show(there)} at the server: ${await call(page, 'told')}`)
+    if (seconds() < 60) continue
+    console.log(await call(page, 'describe'))
+    assert.fail(`${show(here)} remain, and ${show(there)} at the server: ${await call(page, 'told')}`)
   }
 }
 
@@ -93,7 +95,7 @@ for (const name of names) {
   const browser = new Puppets(site.origin, AWAKE)
   const server = scene.hasServer ? HOSTS.leveldb() : null
   try {
-    await server?.start()
+    await server?.start('--first-start')
     console.log(`${name} passed: ${await play(browser, scene, server)}`)
   } catch (error) {
     console.log(`${name} FAILED: ${(error as Error).stack}`)

@@ -17,6 +17,11 @@ export async function open(server?: string): Promise<void> {
 
 export const told = (): readonly string[] => notices
 
+export async function describe(): Promise<string> {
+  const { voters, tree, storage } = await keeper.inspect()
+  return JSON.stringify([voters, tree, storage, await indexedDB.databases(), await navigator.storage.estimate()])
+}
+
 export async function work(): Promise<void> {
   await keeper.queue('work').worker({ text }, { slots: 8 })
 }
