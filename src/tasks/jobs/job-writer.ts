@@ -33,6 +33,7 @@ import { type JobKey, noJob, readHead, rewriteHead } from './job-nodes.ts'
 import { JobTracker } from './job-tracker.ts'
 import { strandedTasks } from './lost-inputs.ts'
 import { RoomWait } from './room-wait.ts'
+import { sleep } from '../../recipes/deadline.ts'
 
 /** The parts of a TaskQueue that its jobs use. */
 export interface QueueParts {
@@ -68,6 +69,12 @@ const SINGLES_MIN = 16
 /** Backpressure: no further input is read while this many writes, or bytes, are in flight. */
 const WRITES_MAX = 32
 const BYTES_MAX: number = 128 * 1024 * 1024
+/**
+ * Once a job has stored this many bytes and two items for each slot, it waits for its first result,
+ * for at most so many milliseconds. Storing would take the CPU from workers that are starting.
+ */
+const LEAD_BYTES: number = 2 * 1024 * 1024
+const FIRST_RESULT_MS = 1500
 /** Without `readAhead`, an iterator causes a warning when it is this many inputs ahead. */
 const WARN_AHEAD = 100_000
 
@@ -229,6 +236,7 @@ export class JobWriter {
     const writesMax = limitsOf(config, single.group).ordered === true ? 1 : WRITES_MAX
     let warnsAt = this.#plan.readAhead === undefined && inputs.size === null ? WARN_AHEAD : Number.POSITIVE_INFINITY
     if (Number.isFinite(readAhead) || config.maxPending !== undefined) this.#followWorkers()
+    let lead = { items: 4, bytes: LEAD_BYTES }
     for (let [index = inputs.count] = inputs.unstored.keys(); ; index++) {
       const isAhead = (): boolean => index === inputs.count && index !== inputs.size && index - this.#ended >= readAhead
       while (!this.#signal.aborted && (this.#writes >= writesMax || this.#bytes > BYTES_MAX || isAhead())) {
@@ -244,6 +252,8 @@ export class JobWriter {
         continue
       }
       const { value, item } = input
+      if (index >= lead.items && lead.bytes <= 0) lead = { items: await this.#yieldToWorkers(index), bytes: 0 }
+      lead.bytes -= item.bytes
       if (schemas.has(single.name)) await checkInput(schemas, single.name, value, this.#outgoing(index, item))
       const most = index < singles ? 1 : itemsMax
       const batched = most > 1 && needsPack(item) ? await this.#forBatch(index, item, workers.length > 0) : item
@@ -256,6 +266,28 @@ export class JobWriter {
     this.#isFollowing = true
     this.#tracker.follow(this.#signal, () => this.#news.wake()).catch((error: unknown) => this.#fail(error))
     return this.#tracker
+  }
+
+  /**
+   * Waits for the first result if all workers are in this browser, and have enough items. Resolves
+   * with the index at which to call this again.
+   */
+  async #yieldToWorkers(index: number): Promise<number> {
+    const { context, paths } = this.#parts
+    const slotsHere = async (): Promise<number | null> => {
+      const workers = await new QueueFacts(context, paths).workers()
+      const areHere = workers.every(({ browser }) => browser === context.files?.browser)
+      return areHere ? workers.reduce((sum, { slots }) => sum + slots, 0) : null
+    }
+    const until = context.clock.now() + FIRST_RESULT_MS
+    while (this.#ended === 0 && context.clock.now() < until) {
+      const slots = await slotsHere()
+      if (slots === null || (slots === 0 && this.#writes === 0)) break
+      if (index < 2 * slots) return 2 * slots
+      await sleep(context.clock, FIRST_RESULT_MS / 20, this.#signal)
+      await this.#tracker.read()
+    }
+    return Number.POSITIVE_INFINITY
   }
 
   /** Warns if the workers are far behind. Resolves with the index at which to check again. */

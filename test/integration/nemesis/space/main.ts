@@ -67,6 +67,8 @@ async function play(browser: Puppets, scene: Scene, server: ReturnType<typeof HO
 
   const after = await start(scene.tabs[1])
   const [page] = after
+  // Adopted replicas would compact the logs of the closed tabs, so they must have ended first.
+  if (scene.tabs[1] < scene.tabs[0]) await sleep(8000)
   assert.ok((await call(page, 'remove')) >= acknowledged, 'acknowledged results are lost')
   const began = performance.now()
   const seconds = (): number => Math.round((performance.now() - began) / 1000)
