@@ -136,7 +136,7 @@ export class FileHost implements FileKeeper {
   #store: Promise<FileStore> | null = null
   #maintains = false
   /** The latest removal of unused files for lack of space, and until when none may follow. */
-  #sweep: { readonly done: Promise<unknown>; readonly until: number } | null = null
+  #sweep: { readonly done: Promise<boolean>; readonly until: number } | null = null
 
   constructor(parts: HostParts) {
     this.#parts = parts
@@ -329,22 +329,25 @@ export class FileHost implements FileKeeper {
     try {
       return await store.draft(id, size, reserve)
     } catch (error) {
-      if (!hasCode(error, 'QuotaExceeded')) throw error
+      if (!hasCode(error, 'QuotaExceeded') || !(await this.#makeRoom(store))) throw error
+      return store.draft(id, size, reserve)
     }
+  }
+
+  /** Removes the unused files, and resolves with true if there were any. */
+  #makeRoom(store: FileStore): Promise<boolean> {
     const { clock } = this.#parts
     const began = clock.now()
-    if (this.#sweep === null || began >= this.#sweep.until) {
-      const done: Promise<void> = idsOf(store)
-        .then((ids) => removeUnused(this.#session(), store, ids))
-        .catch(swallow())
-        .then(() => {
-          // A sweep examines every file, so it may take only half of the time.
-          this.#sweep = { done, until: 2 * clock.now() - began }
-        })
-      this.#sweep = { done, until: Number.POSITIVE_INFINITY }
-    }
-    await this.#sweep.done
-    return store.draft(id, size, reserve)
+    if (this.#sweep !== null && began < this.#sweep.until) return this.#sweep.done
+    const done: Promise<boolean> = idsOf(store)
+      .then((ids) => removeUnused(this.#session(), store, ids))
+      .then((uses) => [...uses.values()].some(({ kind }) => kind === 'unused'), swallow(false))
+      .finally(() => {
+        // A sweep examines every file, so it may take only half of the time.
+        this.#sweep = { done, until: 2 * clock.now() - began }
+      })
+    this.#sweep = { done, until: Number.POSITIVE_INFINITY }
+    return done
   }
 
   #files(): Promise<FileStore> {

@@ -8,6 +8,8 @@ const PROBE_FOLDER = 'tabkeeper-space'
 const PROVEN_MS = 10_000
 /** A measurement gives up after this many milliseconds, because a frozen tab may hold its lock. */
 const ANSWER_MS = 3000
+/** The first allocation is larger than wanted by so many bytes. */
+const AHEAD = 64_000_000
 /** After a refusal, the next allocation has this fraction of the size. */
 const STEP = 0.8
 /** Less than this many bytes counts as no room. */
@@ -23,6 +25,8 @@ export const estimate = async (): Promise<StorageEstimate> =>
 
 /** A lower bound of the quota in bytes, and until when it holds. */
 let proven = { quota: 0, until: 0 }
+/** True after a measurement has given up. The next one then takes the lock from its holder. */
+let wasBlocked = false
 
 /**
  * Resolves with a lower bound of the free bytes. It is `wanted` or more if so many are free, and 0
@@ -31,18 +35,26 @@ let proven = { quota: 0, until: 0 }
  */
 export function freeSpace(wanted: number, least: number = SMALLEST): Promise<number> {
   let reported = Number.POSITIVE_INFINITY
-  const signal = AbortSignal.timeout(ANSWER_MS)
   const measure = async (): Promise<number> => {
     const { usage = 0, quota = reported } = await estimate()
     reported = Math.max(0, quota - usage)
     const known = performance.now() < proven.until ? Math.min(reported, proven.quota - usage) : 0
-    return known >= wanted ? known : allocate(wanted, least, reported)
+    if (known >= wanted) return known
+    if (!('createWritable' in FileSystemFileHandle.prototype)) return reported
+    // The lock keeps one tab's allocation out of another tab's measurement.
+    return navigator.locks.request(PROBE_FOLDER, { steal: wasBlocked }, () => {
+      wasBlocked = false
+      return allocate(wanted, least)
+    })
   }
-  // The lock keeps one tab's allocation out of another tab's measurement.
-  const locked = async (): Promise<number> => navigator.locks.request(PROBE_FOLDER, { signal }, measure)
   return new Promise((resolve) => {
-    signal.onabort = () => resolve(reported)
-    locked().then(resolve, () => resolve(reported))
+    const timer = setTimeout(() => {
+      wasBlocked = true
+      resolve(reported)
+    }, ANSWER_MS)
+    measure()
+      .then(resolve, () => resolve(reported))
+      .finally(() => clearTimeout(timer))
   })
 }
 
@@ -59,13 +71,17 @@ export async function removeProbe(): Promise<void> {
  * unlike IndexedDB it frees the space instantly. The first file is larger than wanted, so that the
  * next measurements need none.
  */
-async function allocate(wanted: number, least: number, most: number): Promise<number> {
+async function allocate(wanted: number, least: number): Promise<number> {
   await removeProbe()
-  const { usage = 0 } = await estimate()
+  const { usage = 0, quota = Number.POSITIVE_INFINITY } = await estimate()
   const root = await navigator.storage.getDirectory()
   proven = { quota: 0, until: 0 }
   try {
-    for (let bytes = Math.min(most, 2 * wanted); bytes >= least; bytes = bytes > wanted ? wanted : bytes * STEP) {
+    for (
+      let bytes = Math.min(quota - usage, wanted + AHEAD);
+      bytes >= least;
+      bytes = bytes > wanted ? wanted : bytes * STEP
+    ) {
       try {
         const folder = await root.getDirectoryHandle(PROBE_FOLDER, { create: true })
         const file = await folder.getFileHandle('probe', { create: true })
