@@ -38,7 +38,8 @@ export class TaskFailedError extends TaskError {
     failure: TaskFailure,
     about: ErrorOptions & Partial<Pick<TaskFailedError, 'index' | 'log'>> = {},
   ) {
-    super(taskId, `task ${taskId} failed: ${failure.name}: ${failure.message}`, about)
+    const file = failure.file === undefined ? '' : ` (${failure.file})`
+    super(taskId, `task ${taskId}${file} failed: ${failure.name}: ${failure.message}`, about)
     this.index = about.index
     this.log = about.log ?? []
     this.failure = failure

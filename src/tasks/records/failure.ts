@@ -1,6 +1,7 @@
 // Converts whatever a task handler throws into a `TaskFailure`, a JSON value of bounded size that
 // is stored in the task's record, and converts that back into an Error.
 import { NonRetryable, RunEndedError } from '../task-error.ts'
+import { tagOf } from '../values/binary.ts'
 import { isPlainJson } from '../values/value-text.ts'
 import { type Fields, malformed } from './fields.ts'
 import type { TaskFailure } from './task-record.ts'
@@ -69,6 +70,14 @@ function plainFields(error: object, max: number): Record<string, unknown> | null
     // A proxy or a getter has thrown. The fields before it are kept.
   }
   return fields.length === 0 ? null : Object.fromEntries(fields)
+}
+
+/** Adds the name of the first File that is this input, or one of its fields. */
+export function withFileOf(input: unknown, failure: TaskFailure): TaskFailure {
+  const isRecord = isObject(input) && !ArrayBuffer.isView(input)
+  const fields = isRecord ? Object.keys(input).map((key) => read(input, key)) : []
+  const file = [input, ...fields].find((one): one is File => tagOf(one) === 'File')
+  return file === undefined ? failure : { ...failure, file: file.name.slice(0, NAME_MAX).toWellFormed() }
 }
 
 /** True if the error rules out any retry. */
@@ -202,6 +211,7 @@ export function readFailure(field: Fields, depth = 0): TaskFailure {
     name: field.text('name'),
     message: field.text('message'),
     ...(code === undefined ? {} : { code }),
+    ...(field.has('file') ? { file: field.text('file') } : {}),
     ...(field.has('stack') ? { stack: field.text('stack') } : {}),
     ...(field.has('fields') ? { fields: Object(field.any('fields')) } : {}),
     ...(inner && field.has('cause') ? { cause: readFailure(field.fields('cause'), depth + 1) } : {}),

@@ -40,6 +40,8 @@ export interface TaskFailure {
   readonly message: string
   /** The error's `code`, if that is a string or a number. */
   readonly code?: string | number
+  /** For an item of a job, the name of the File that is its input, or a field of its input. */
+  readonly file?: string
   /** The `stack` of the error that the handler threw. At most 2000 characters. */
   readonly stack?: string
   /**

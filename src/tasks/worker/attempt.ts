@@ -113,7 +113,9 @@ export class Attempt {
     const times = { since, fetchedAt: queue.clock.now() }
     if (this.#batch !== null) return this.#batch.run(runner, call, given, context, times)
     if (job) timer.start()
-    const result = await runner.run(call, inputOf(range, given), context)
+    const own = inputOf(range, given)
+    if (job) run.blame.item = own
+    const result = await runner.run(call, own, context)
     if (job) timer.stop()
     runner.release?.()
     return completion(run, spillIfLarge(run, toOutgoing('result', result, plan.valueLimit), 1), [...run.also], times)

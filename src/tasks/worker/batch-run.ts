@@ -15,6 +15,7 @@ import { type ItemRange, itemValue, withOwned } from '../records/job-records.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { passOn } from '../transitions.ts'
 import type { EncodedItem } from '../values/item.ts'
+import { decodeItem } from '../values/item.ts'
 import { checkItem } from '../values/outgoing.ts'
 import { toJsonPart } from '../values/value.ts'
 import { type ActiveRun, completion, type RunTimes } from './completion.ts'
@@ -159,6 +160,8 @@ export class BatchRun implements ItemSink {
     // Only the original run can fail an attempt.
     if (isSpeculative) return this.#complete([...this.#passOn(at, 1), ...others], times)
     const checkpoint = toJsonPart('checkpoint', failed.checkpoint, CHECKPOINT_BYTES)
+    const input = this.#inputs[at]
+    blame.item = input?.members.some(({ as }) => as === 'File') ? decodeItem(input) : undefined
     const outcome = await blame.outcomeOf(failed.error, itemValue(this.#inputs[at]?.text ?? null))
     let isFailure = false
     const own = this.#passOn(at, 1, (item) => {

@@ -1,7 +1,7 @@
 import { randomFraction } from '../../recipes/context.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import type { QueueContext } from '../queue-context.ts'
-import { failureOf, isFinal, isInstance } from '../records/failure.ts'
+import { failureOf, isFinal, isInstance, withFileOf } from '../records/failure.ts'
 import { lostGuest, thisEdition } from '../records/unfit.ts'
 import { failedBatchRecord, failedRecord, unfitRecord } from '../transitions.ts'
 import type { Value } from '../values/value.ts'
@@ -38,6 +38,8 @@ export interface BlamePlan {
  * of a batch as a whole.
  */
 export class Blame {
+  /** The input of the job's item that a failure concerns. */
+  item: unknown
   readonly #context: QueueContext
   readonly #plan: BlamePlan
   readonly #by: string
@@ -92,7 +94,7 @@ export class Blame {
 
   /** Returns the outcome of a failed attempt: the task waits for a retry or fails permanently. */
   failure(error: unknown, isBatch = false): Outcome {
-    const failure = failureOf(error)
+    const failure = withFileOf(this.item, failureOf(error))
     const { executor, wid, offer, outages } = this.#plan
     // A task's timeout may expire before the connection of its crashed guest breaks.
     const worker = isInstance(error, GuestLostError) || executor.isSilent ? lostGuest(wid) : wid

@@ -321,3 +321,19 @@ test('a handler can reschedule or decline its task without using a retry, and ru
   const later = await tabs.until(here.queue.add('send', 1, { runAt: tabs.server.wall + 3_600_000 }))
   expect([await tabs.until(later.runNow()), await tabs.until(later.result(), 1000)]).toEqual([true, 'sent'])
 })
+
+test("a failed item's error names its file, alone and in a batch", async () => {
+  await tabs.dispatch()
+  const read = (_: unknown, { index }: TaskContext): void => {
+    if (index === 1 || index === 40) throw new NonRetryable('damaged')
+  }
+  await tabs.until(here.queue.worker({ read }))
+  const job = await tabs.until(
+    here.queue.map(
+      'read',
+      numbers(60).map((n) => ({ photo: new File(['x'], `${n}.jpg`) })),
+    ),
+  )
+  expect(String((await collect(job)).error)).toMatch(/\(\d+\.jpg\) failed: NonRetryable: damaged/)
+  expect((await tabs.until(job.failures())).map(({ failure }) => failure.file)).toEqual(['1.jpg', '40.jpg'])
+})
