@@ -11,6 +11,7 @@ import { benchLargeValues } from './large-values.ts'
 import { benchLeaderChange } from './leader-change.ts'
 import { benchMap } from './map.ts'
 import { benchMembers } from './members.ts'
+import { benchNode } from './node.ts'
 import { benchOpen } from './open.ts'
 import { benchPhotos } from './photos.ts'
 import { benchDevices } from './pool/devices.ts'
@@ -23,6 +24,7 @@ import { benchServerLog } from './server-log.ts'
 import { benchServerVote } from './server-vote.ts'
 import { benchServers } from './servers.ts'
 import { benchSnapshot } from './snapshot.ts'
+import { benchTaskList } from './task-list.ts'
 import { benchTasks } from './tasks.ts'
 import { benchTree } from './tree.ts'
 import { WORKLOADS } from './workload.ts'
@@ -69,10 +71,12 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   zab: benchZab,
   tree: benchTree,
   tasks: benchTasks,
+  'task-list': benchTaskList,
   pool: benchPool,
   'pool-files': benchPoolFiles,
   devices: benchDevices,
   large: benchLarge,
+  node: benchNode,
   photos: benchPhotos,
   map: benchMap,
   open: benchOpen,

@@ -28,9 +28,7 @@ const browser = (...args: string[]): Work => ({ ...npm('test:browser', ...args),
 const sim = (...args: string[]): Work => ({ ...npm('sim', ...args), lane: 'background' })
 const seeds = (profile: string, range: string): Work => sim('--profile', profile, '--seeds', range)
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
-const space = (...scenes: string[]): Work => ({
-  command: ['npx', 'tsx', 'test/integration/nemesis/space/main.ts', ...scenes],
-})
+const space = (...args: string[]): Work => npm('test:nemesis', '--workload', 'space', ...args)
 const light = (work: Work): Work => ({ ...work, lane: 'light' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
 /** `.ci/run` selects the headless shell for all other tests. This undoes that. */
@@ -81,11 +79,12 @@ const CI: Readonly<Record<string, Work>> = {
   'package-bundlers': light(npm('test:package')),
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
-  'nemesis-jobs-space': space('one', 'three'),
+  'nemesis-jobs-space': space('--only', 'one,three'),
   'nemesis-webkit': nemesis(1, '--workload', 'jobs', '--engine', 'webkit'),
   'nemesis-pgbouncer': nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process'),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
   'package-tutorial': light(npm('test:package', 'tutorial')),
+  'package-node': light(npm('test:package', 'node-device')),
   weigh: light(npm('weigh')),
   devices: alone(inWholeBrowser(npm('test:devices', 'homes'))),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
@@ -114,6 +113,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   unit: { ...vitest(), env: { FRESH_SEEDS: '1' } },
   browser: inWholeBrowser(browser('--grep', '@slow')),
   engines: npm('test:engines'),
+  outbox: inWholeBrowser(npm('test:outbox')),
   package: npm('test:package', '--all'),
   zookeeper: npm('test:zookeeper'),
   devices: inWholeBrowser(npm('test:devices', '--long')),

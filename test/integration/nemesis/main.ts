@@ -1,5 +1,5 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
-// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs] [--engine webkit|firefox]`
+// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs|space] [--engine webkit|firefox]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -13,6 +13,7 @@ import { jobFaultsOf } from './jobs/faults.ts'
 import { Pool } from './jobs/pool.ts'
 import { runJobs } from './jobs/run.ts'
 import { run } from './run.ts'
+import { runSpace } from './space/run.ts'
 
 const { values } = parseArgs({
   options: {
@@ -25,6 +26,8 @@ const { values } = parseArgs({
     mutant: { type: 'string' },
   },
 })
+if (values.workload === 'space') process.exit((await runSpace(values.only?.split(','))) ? 0 : 1)
+
 const [from = Number.NaN, to = from] = values.seeds.split('-').map(Number)
 const seconds = Number(values.seconds)
 const store = values.store as keyof typeof HOSTS
@@ -42,7 +45,7 @@ function refuse(problem: string): never {
 }
 if (!(from <= to && seconds > 0))
   refuse('--seeds takes a number or a range such as 1-10, and --seconds a positive number.')
-if (!hasJobs && values.workload !== 'tree') refuse('--workload takes tree or jobs.')
+if (!hasJobs && values.workload !== 'tree') refuse('--workload takes tree, jobs or space.')
 if (values.engine !== undefined && !(hasJobs && engine))
   refuse('--engine takes webkit or firefox, and needs --workload jobs.')
 const lacks = engine?.lacks()

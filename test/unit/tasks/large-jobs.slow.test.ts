@@ -36,6 +36,15 @@ test('a folder that is larger than the disk waits for room, which every page can
   expect((await tabs.until(job.report())).reason).toBe('done')
 })
 
+test('later inputs are stored after the first result, but do not wait long for it', async () => {
+  await tabs.until(here.queue.worker({ size: () => sleep(5000) }))
+  const job = await tabs.until(here.queue.map('size', folder()))
+  await tabs.pass(1000, 50)
+  expect(tabs.held).toBe(6)
+  await tabs.until(job.added)
+  expect(await tabs.until(job.progress())).toMatchObject({ total: 20, done: 0 })
+})
+
 test.each(['there is no worker', 'the results fill the disk'])('adding rejects if %s', async (why) => {
   tabs.browser.store.free = 2e6
   if (why.includes('results')) await tabs.until(here.queue.worker({ copy: (file: File) => file.slice() }))

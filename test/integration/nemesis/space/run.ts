@@ -1,4 +1,3 @@
-// `npx tsx test/integration/nemesis/space/main.ts [SCENE…]`
 // A job and files fill a real Chromium's quota, and the browser is killed. A page must then open,
 // find every acknowledged result, delete the job, get the space back within a minute, and write.
 import assert from 'node:assert/strict'
@@ -85,28 +84,30 @@ async function play(browser: Puppets, scene: Scene, server: ReturnType<typeof HO
   }
 }
 
-const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(SCENES)
-assert.ok(
-  names.every((name) => name in SCENES),
-  `Choose from: ${Object.keys(SCENES).join(' ')}`,
-)
-const site = await serve()
-let failed = 0
-for (const name of names) {
-  const scene = SCENES[name] as Scene
-  const browser = new Puppets(site.origin, AWAKE)
-  const server = scene.hasServer ? HOSTS.leveldb() : null
-  try {
-    await server?.start('--first-start')
-    console.log(`${name} passed: ${await play(browser, scene, server)}`)
-  } catch (error) {
-    console.log(`${name} FAILED: ${(error as Error).stack}`)
-    failed++
-  } finally {
-    await browser.end()
-    await server?.end()
+/** Plays these scenes, and resolves with true if all pass. */
+export async function runSpace(names: readonly string[] = Object.keys(SCENES)): Promise<boolean> {
+  assert.ok(
+    names.every((name) => name in SCENES),
+    `Choose from: ${Object.keys(SCENES).join(' ')}`,
+  )
+  const site = await serve()
+  let failed = 0
+  for (const name of names) {
+    const scene = SCENES[name] as Scene
+    const browser = new Puppets(site.origin, AWAKE)
+    const server = scene.hasServer ? HOSTS.leveldb() : null
+    try {
+      await server?.start('--first-start')
+      console.log(`${name} passed: ${await play(browser, scene, server)}`)
+    } catch (error) {
+      console.log(`${name} FAILED: ${(error as Error).stack}`)
+      failed++
+    } finally {
+      await browser.end()
+      await server?.end()
+    }
   }
+  await site.close()
+  console.log(`${names.length - failed} passed, ${failed} failed`)
+  return failed === 0
 }
-await site.close()
-console.log(`${names.length - failed} passed, ${failed} failed`)
-process.exitCode = failed > 0 ? 1 : 0
