@@ -62,11 +62,13 @@ export class Compaction {
   /** How many entries were applied since the last snapshot began, and their size. */
   #entries = 0
   #bytes = 0
-  /** The last snapshot's number of chunks, and its size in bytes. */
+  /** The last snapshot's number of chunks, and its estimated size in bytes. */
   #chunks = 0
   #snapshotBytes = 0
   /** When the garbage was last estimated, and `#bytes` at that time. */
-  #looked = { at: 0, bytes: 0 }
+  #looked = { at: Number.NEGATIVE_INFINITY, bytes: 0 }
+  /** The tree's largest size since the logs of closed tabs were last due for deletion. */
+  #largest = 0
   #isWasteful = false
   /** No snapshot begins before this time. It is infinite while one is written. */
   #notBefore = 0
@@ -80,7 +82,7 @@ export class Compaction {
   /** Must be called when the tree was restored from this snapshot. */
   restored(chunks: readonly Uint8Array[]): void {
     this.#chunks = chunks.length
-    this.#snapshotBytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
+    this.#snapshotBytes = this.#liveBytes()
   }
 
   delivered(entries: readonly Entry[]): void {
@@ -134,12 +136,15 @@ export class Compaction {
     const live = this.#liveBytes()
     const garbage = this.#snapshotBytes + this.#bytes - live
     this.#looked = { at: now, bytes: this.#bytes }
-    const isMostlyGarbage = garbage > Math.max(3 * live, isQuiet ? GAIN_BYTES : LOG_BYTES)
-    // Where space is limited, the log is compacted while a snapshot still fits.
     const gain = Math.max(live / 4, space.isShort ? GAIN_BYTES / 10 : GAIN_BYTES)
-    this.#isWasteful = this.#entries > 0 && (isMostlyGarbage || (Number.isFinite(space.free) && garbage > gain))
-    if ((isMostlyGarbage && isQuiet) || space.isShort || this.#snapshotBytes > 4 * live + GAIN_BYTES)
+    // A busy log is compacted early only where space is limited, while a snapshot still fits.
+    const isEager = isQuiet || Number.isFinite(space.free)
+    this.#isWasteful = this.#entries > 0 && garbage > (isEager ? gain : Math.max(3 * live, LOG_BYTES))
+    this.#largest = Math.max(this.#largest, live)
+    if (space.isShort || this.#largest - live > gain) {
+      this.#largest = live
       this.#sweepsLeft = 3
+    }
     if (this.#sweepsLeft > 0 && now >= this.#sweepAt) this.#sweep(now)
   }
 

@@ -477,9 +477,9 @@ export class Replica implements RunningReplica {
         return this.#digests.ask(order.zxid)
       case 'restore':
         this.#clock.ignoreTurn()
-        this.#compaction.restored(order.chunks)
+        this.#server.restore(order.zxid, order.chunks)
         this.#space.measureIfOlder(0)
-        return this.#server.restore(order.zxid, order.chunks)
+        return this.#compaction.restored(order.chunks)
       case 'role':
         return this.#onRole(order)
       case 'leading':

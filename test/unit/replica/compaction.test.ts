@@ -9,14 +9,14 @@ const MIB = 2 ** 20
 function stage(dataBytes: number, free = Number.POSITIVE_INFINITY) {
   const tree = { znodes: 1, dataBytes }
   const space = { free, logs: 1, measureIfOlder: () => true }
-  const seen = { saved: 0, failures: 0 }
-  const log = { saveSnapshot: async () => ++seen.saved }
+  const seen = { saved: 0, failures: 0, sweeps: 0 }
+  const log = { saveSnapshot: async () => ++seen.saved, deleteUnneeded: async () => ++seen.sweeps }
   const history = makeHistory(0 as Zxid, null, [])
   const compaction = new Compaction({
     log,
     space,
     server: { status: () => tree, snapshot: () => [] },
-    peer: { delivered: 1, pending: [], history, links: new Map(), role: { kind: 'looking' } },
+    peer: { delivered: 1, pending: [], history, links: new Map(), role: { kind: 'leading' }, durable: {} },
     every: 20_000,
     wall: () => 0,
     onFailure: () => seen.failures++,
@@ -69,3 +69,15 @@ test('a snapshot that runs out of space is tried again, and does not end the rep
   log.saveSnapshot = saveSnapshot
   expect([await after(1), seen.failures]).toEqual([1, 0])
 })
+
+test.each([9e6, Number.POSITIVE_INFINITY])(
+  "closed tabs' logs are deleted after data is, with %d bytes free",
+  async (free) => {
+    const { after, tree, seen } = stage(10e6, free)
+    await after(10e6)
+    expect(seen.sweeps).toBe(0)
+    tree.dataBytes = 250
+    await after(100_000)
+    expect(seen).toMatchObject({ saved: 1, sweeps: 2 })
+  },
+)
