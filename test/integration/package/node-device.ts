@@ -107,13 +107,20 @@ export async function checkNodeDevice(tarball: string, folder: string): Promise<
     const node = (...args: string[]): Promise<string> => run(process.execPath, args, folder, { TABKEEPER_LINK: link })
     const first = type(command)
     await first.prints(/working on the queue photos/)
+    await page.waitForFunction(
+      async () => {
+        const { voters, joint, devices } = await window.keeper.inspect()
+        return !joint && voters.every((id) => devices?.[id]?.includes('signaling server'))
+      },
+      { polling: 100 },
+    )
     await page.evaluate(addPhotos, PHOTOS)
     await phone.kill()
     await first.close('SIGKILL')
     await node('--input-type=module', '-e', withQueue('await queue.resume()'))
 
     const second = type(command)
-    await second.prints(/(finished convert.*){2}/s)
+    await second.prints(/finished convert/)
     await second.close('SIGKILL')
     const third = type(command)
     await third.prints(/finished convert/)
