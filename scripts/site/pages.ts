@@ -22,7 +22,7 @@ function examplePage(name: string): string {
   return [`# Example: ${name}\n`, ...(EXAMPLES.includes(name) ? [run] : []), ...sources].join('\n')
 }
 
-/** Adapts what GitHub renders to VitePress: links to folders and READMEs, and themed pictures. */
+/** Adapts what GitHub renders to VitePress: links to folders and READMEs. */
 function adapt(text: string, folder: string): string {
   return (
     text
@@ -31,12 +31,6 @@ function adapt(text: string, folder: string): string {
       .replace(/\]\((?!https?:|#)([^)#\s]+)/g, (link, target: string) => {
         if (target.endsWith('README.md')) return `](${pageOf(target)}`
         return existsSync(join(folder, target, 'index.md')) ? `](${target}/index.md` : link
-      })
-      .replace(/<picture>.*?<\/picture>/gs, (picture) => {
-        const [, dark] = /srcset="([^"]+)"/.exec(picture) ?? []
-        const [image = ''] = /<img[^>]*>/.exec(picture.replace(/\s+/g, ' ')) ?? []
-        const themed = (theme: string): string => image.replace('<img', `<img class="on-${theme}"`)
-        return (themed('light') + themed('dark').replace(/src="[^"]+"/, `src="${dark}"`)).replaceAll('src="', 'src="./')
       })
   )
 }
