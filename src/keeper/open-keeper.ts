@@ -16,7 +16,6 @@ import type { Start } from './joining/ensemble-finder.ts'
 import { joinEnsemble } from './joining/join-ensemble.ts'
 import { setUpSignaling } from './joining/page-signaling.ts'
 import { backgroundChunk, guestsChunk, loadChunk, QUEUE_EXTRAS } from './lazy.ts'
-import { startupChunk } from './lazy-startup.ts'
 import { loadAhead } from './load-ahead.ts'
 import { Notices, type TimedNotice } from './notices.ts'
 import type { OfflineOpening } from './offline-opening.ts'
@@ -121,7 +120,8 @@ export async function openKeeper<K extends OpenedKeeper>(
   })
   try {
     await backend.join()
-    const offline = options.offline ? (await startupChunk()).offlineOpening(options, backend) : null
+    const chunk = options.offline ? await loadChunk('offline use', import('./offline-opening.ts')) : null
+    const offline = chunk?.offlineOpening(options, backend) ?? null
     const parts = { ...partsOf(options, backend, notice, retired, offline), notices: notices.told }
     const { sessions } = parts
     client = () => sessions.client

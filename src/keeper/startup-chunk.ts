@@ -2,4 +2,3 @@
 export { filesBehind } from '../files/port.ts'
 export { attend } from './attend.ts'
 export { ThinClientServer } from './clients/thin-client-server.ts'
-export { offlineOpening } from './offline-opening.ts'

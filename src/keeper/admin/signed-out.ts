@@ -1,5 +1,5 @@
 import { swallow } from '../../base/debug.ts'
-import { ensemblesHere } from '../../member/local-data.ts'
+import { identityOf } from '../../storage/names.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import type { CheckedOptions } from '../options.ts'
@@ -56,7 +56,8 @@ export function endWhenForgotten(
   // A page in the back/forward cache may have missed the event.
   const shown = ({ persisted }: PageTransitionEvent): void => {
     if (!persisted || options.role === 'client') return
-    ensemblesHere(keeper.ensemble).then(({ size }) => size === 0 && removed(), swallow())
+    const isLog = ({ name = '' }: IDBDatabaseInfo): boolean => identityOf(keeper.ensemble, name) !== null
+    indexedDB.databases().then((all) => all.some(isLog) || removed(), swallow())
   }
   addEventListener('storage', asked, { signal })
   addEventListener('pageshow', shown, { signal })
