@@ -2,14 +2,10 @@ import { h } from './dom.ts'
 import type { FrameMessage } from './member.ts'
 import { pageAddress } from './open-keeper.ts'
 
-/** Milliseconds for which the page waits for its first frame. */
-const FIRST_WITHIN = 10_000
-
 /** Members in frames of this page: each has its own worker, database and session. */
 export class Frames {
   readonly #home: HTMLElement
   readonly #frames = new Map<HTMLIFrameElement, number | null>()
-  #onReport: (() => void) | undefined
 
   constructor(home: HTMLElement) {
     this.#home = home
@@ -18,7 +14,6 @@ export class Frames {
       for (const frame of this.#frames.keys()) {
         if (frame.contentWindow === source) this.#frames.set(frame, data.replica)
       }
-      this.#onReport?.()
     })
   }
 
@@ -28,15 +23,6 @@ export class Frames {
     const frame = h('iframe', { src: pageAddress({ member: '' }), title: 'A member of the ensemble', tabindex: -1 })
     this.#frames.set(frame, null)
     this.#home.append(frame)
-  }
-
-  /** Adds a frame, and resolves when it has joined, has failed or takes too long. */
-  addFirst(): Promise<void> {
-    this.add()
-    return new Promise((resolve) => {
-      this.#onReport = resolve
-      setTimeout(resolve, FIRST_WITHIN)
-    })
   }
 
   /** The replicas of the frames that have joined. */

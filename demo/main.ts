@@ -127,7 +127,7 @@ export function runPage(): void {
   })
 
   /**
-   * If this page starts a picture, the remaining frames join when a tile of it is done; else
+   * If this page starts a picture, its frames join when a tile of it is done; else
    * immediately.
    */
   async function begin(session: MemberSession): Promise<void> {
@@ -135,7 +135,7 @@ export function runPage(): void {
       if (options.get('auto') === '0') return
       if (!(await isRunning(session))) await job.reach(await start(), 1)
     } finally {
-      for (let i = 1; i < embedded; i++) frames.add()
+      for (let i = 0; i < embedded; i++) frames.add()
     }
   }
 
@@ -300,7 +300,7 @@ export function runPage(): void {
 
   pill('forming', 'starting')
   draw()
-  // The first member leads. If that is a frame, the visitor can kill it while this page watches.
-  const first = embedded > 0 ? frames.addFirst() : Promise.resolve()
-  void first.then(() => ownMember.run())
+  // This page opens before its frames, and so has the vote. A frame may fail to pass the vote to
+  // another browser when the page closes.
+  void ownMember.run()
 }
