@@ -4,6 +4,7 @@ import { fromUtf8 } from '../../base/bytes.ts'
 import { hasCode, type KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { warn } from '../../client/known-options.ts'
+import { sleep } from '../../recipes/deadline.ts'
 import { untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull } from '../../recipes/nodes.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
@@ -33,7 +34,6 @@ import { type JobKey, noJob, readHead, rewriteHead } from './job-nodes.ts'
 import { JobTracker } from './job-tracker.ts'
 import { strandedTasks } from './lost-inputs.ts'
 import { RoomWait } from './room-wait.ts'
-import { sleep } from '../../recipes/deadline.ts'
 
 /** The parts of a TaskQueue that its jobs use. */
 export interface QueueParts {

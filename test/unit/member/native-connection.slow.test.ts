@@ -107,14 +107,15 @@ test('an invalid description ends the attempt, with the reason', async () => {
 })
 
 test.each(['stun:[::1]:3478', 'http://x', 'stun:', ''])(
-  'the ICE address %j ends the attempt, not the process',
+  'the ICE address %j is refused as an option, and does not end the process',
   async (urls) => {
     const closed = new Promise((onclose) => {
       const pair = openConnection(true, [{ urls }], { onchannels: () => undefined, onsignal: () => undefined, onclose })
       pair.signal({ type: 'answer', sdp: 'late' })
       pair.close()
     })
-    expect(await closed).toContain('WebRTC refused it')
+    // An IPv6 address, which a signaling server may announce, is skipped. The late answer then fails.
+    expect(await closed).toContain(urls.includes('[') ? 'an invalid signal' : 'WebRTC refused it')
     const refused = () => checkIceServers(webRtc, [{ urls: ['stun:stun.example.org:3478', urls] }])
     expect(refused).toThrow(expect.objectContaining({ code: 'BadArguments', path: 'iceServers' }))
     expect(refused).toThrow(JSON.stringify(urls))
