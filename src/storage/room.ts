@@ -1,6 +1,7 @@
 // Measures how much more this site may store. Chromium reports its true usage, but a fictitious
 // quota, to prevent fingerprinting. So only an allocation proves that there is room.
 import { swallow } from '../base/debug.ts'
+import { isChromium } from '../base/engine.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
@@ -30,8 +31,8 @@ let wasBlocked = false
 
 /**
  * Resolves with a lower bound of the free bytes. It is `wanted` or more if so many are free, and 0
- * may stand for anything below `least`. Where files cannot be written, the reported quota decides.
- * This never rejects.
+ * may stand for anything below `least`. In other engines, and where files cannot be written, the
+ * reported quota decides. This never rejects.
  */
 export function freeSpace(wanted: number, least: number = SMALLEST): Promise<number> {
   let reported = Number.POSITIVE_INFINITY
@@ -40,7 +41,7 @@ export function freeSpace(wanted: number, least: number = SMALLEST): Promise<num
     reported = Math.max(0, quota - usage)
     const known = performance.now() < proven.until ? Math.min(reported, proven.quota - usage) : 0
     if (known >= wanted) return known
-    if (!('createWritable' in FileSystemFileHandle.prototype)) return reported
+    if (!isChromium()) return reported
     // The lock keeps one tab's allocation out of another tab's measurement.
     return navigator.locks.request(PROBE_FOLDER, { steal: wasBlocked }, () => {
       wasBlocked = false

@@ -49,6 +49,8 @@ export async function processOf(tab: Tab): Promise<number> {
   const before = descendants()
   await tab.run('(() => { for (const end = performance.now() + 500; performance.now() < end; ); })()')
   const [[pid] = [0]] = [...descendants()]
+    // Soon after its start, Firefox's main process can be busier than the page's.
+    .filter(([, { program }]) => !program.startsWith('firefox'))
     .map(([one, { busy }]) => [one, busy - (before.get(one)?.busy ?? 0)] as const)
     .sort(([, a], [, b]) => b - a)
   return pid
