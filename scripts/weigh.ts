@@ -35,10 +35,10 @@ await (await queue.add('double', 21)).result()`
 
 /** `limit`: kB of all scripts that the page fetches until it is idle, gzipped. */
 const PAGES: readonly (Application & { readonly name: string; readonly limit: number })[] = [
-  { name: 'a lock, preload: []', code: LOCK, preload: [], limit: 235 },
-  { name: "a queue, preload: ['queues']", code: QUEUE, preload: ['queues'], limit: 304 },
-  { name: 'the default', code: QUEUE, limit: 356 },
-  { name: 'the default, without a bundler', code: IN_WEB_WORKER, unbundled: true, limit: 356 },
+  { name: 'a lock, preload: []', code: LOCK, preload: [], limit: 231 },
+  { name: "a queue, preload: ['queues']", code: QUEUE, preload: ['queues'], limit: 300 },
+  { name: 'the default', code: QUEUE, limit: 355 },
+  { name: 'the default, without a bundler', code: IN_WEB_WORKER, unbundled: true, limit: 355 },
 ]
 
 /**
