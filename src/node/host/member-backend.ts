@@ -34,7 +34,7 @@ const TICK_MS = 250
 /** How long `close` waits for the only vote to move to a signaling server, in milliseconds. */
 const VOTE_MOVES_WITHIN = 5000
 /** A member needs one medium for signals, and a process has no other tabs to send them to. */
-const NOBODY = { join: async () => undefined, send: () => undefined, leave: () => undefined }
+const NO_SIGNALING = { join: async () => undefined, send: () => undefined, leave: () => undefined }
 
 interface MemberParts extends Pick<Network, 'openConnection'> {
   readonly options: CheckedOptions
@@ -250,7 +250,7 @@ async function incarnate(parts: MemberParts, store: LevelStore): Promise<Incarna
   const { notice } = listener
   const setup = await setUpNetworkSignaling({
     ...(isSignaling(signaling) ? { urls: [], own: signaling } : { urls: signaling }),
-    ...(!usesServers(options) && { openLocal: () => NOBODY }),
+    ...(!usesServers(options) && { openLocal: () => NO_SIGNALING }),
     name: options.ensemble,
     secret: options.secret ?? null,
     connect: signalDial((message) => notice({ code: 'LinkFailed', message })),
