@@ -129,8 +129,11 @@ export class Space {
   received(bytes: number): void {
     this.#received += bytes
     if (this.#received + this.#unmeasured <= 2 * UNMEASURED_BYTES) return
-    const isLarge = Number.isFinite(this.measured) && this.logs * this.#received > OUTDATED_BYTES
-    this.isUnknown ||= !this.measureIfOlder(isLarge ? 0 : OUTDATED_MS)
+    const isLarge = this.logs * this.#received > OUTDATED_BYTES
+    const isLimited = Number.isFinite(this.measured)
+    if (this.measureIfOlder(isLarge && isLimited ? 0 : OUTDATED_MS)) return
+    // Where space was ample, a small burst does not wait, because the reserve would survive it.
+    this.isUnknown ||= isLarge || isLimited || !Number.isFinite(this.#measuredAt)
   }
 
   ticked(): void {

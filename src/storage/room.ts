@@ -5,12 +5,18 @@ import { isChromium } from '../base/engine.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
-/** How long an allocation counts as proof of the quota, in milliseconds. */
-const PROVEN_MS = 10_000
+/**
+ * An allocation proves the quota for so many times its own duration, within the bounds below, which
+ * are milliseconds. A private window keeps its files in memory, where allocating is slow.
+ */
+const PROVEN_FACTOR = 500
+const PROVEN_MS_MIN = 10_000
+const PROVEN_MS_MAX = 300_000
 /** A measurement gives up after this many milliseconds, because a frozen tab may hold its lock. */
 const ANSWER_MS = 3000
-/** The first allocation is larger than wanted by so many bytes. */
-const AHEAD = 64_000_000
+/** The first allocation exceeds what is wanted by the site's usage, within these bounds in bytes. */
+const AHEAD_MIN = 16_000_000
+const AHEAD_MAX = 64_000_000
 /** After a refusal, the next allocation has this fraction of the size. */
 const STEP = 0.8
 /** Less than this many bytes counts as no room. */
@@ -23,6 +29,8 @@ export const isOutOfSpace = (error: unknown): boolean => String(error).includes(
 
 export const estimate = async (): Promise<StorageEstimate> =>
   (await globalThis.navigator?.storage?.estimate?.().catch(swallow())) ?? {}
+
+const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
 
 /** A lower bound of the quota in bytes, and until when it holds. */
 let proven = { quota: 0, until: 0 }
@@ -68,9 +76,9 @@ export async function removeProbe(): Promise<void> {
 }
 
 /**
- * Allocates ever smaller files, and returns the first size that fits. That writes nothing, and
- * unlike IndexedDB it frees the space instantly. The first file is larger than wanted, so that the
- * next measurements need none.
+ * Allocates ever smaller files, and returns the first size that fits. That writes nothing to disk,
+ * and unlike IndexedDB it frees the space instantly. The first file is larger than wanted, so that
+ * the next measurements need none.
  */
 async function allocate(wanted: number, least: number): Promise<number> {
   await removeProbe()
@@ -79,7 +87,7 @@ async function allocate(wanted: number, least: number): Promise<number> {
   proven = { quota: 0, until: 0 }
   try {
     for (
-      let bytes = Math.min(quota - usage, wanted + AHEAD);
+      let bytes = Math.min(quota - usage, wanted + clamp(usage, AHEAD_MIN, AHEAD_MAX));
       bytes >= least;
       bytes = bytes > wanted ? wanted : bytes * STEP
     ) {
@@ -87,8 +95,10 @@ async function allocate(wanted: number, least: number): Promise<number> {
         const folder = await root.getDirectoryHandle(PROBE_FOLDER, { create: true })
         const file = await folder.getFileHandle('probe', { create: true })
         const stream = await keepReachable(file, () => file.createWritable())
+        const began = performance.now()
         await stream.truncate(Math.ceil(bytes)).finally(() => stream.abort().catch(swallow()))
-        proven = { quota: usage + bytes, until: performance.now() + PROVEN_MS }
+        const lasts = clamp(PROVEN_FACTOR * (performance.now() - began), PROVEN_MS_MIN, PROVEN_MS_MAX)
+        proven = { quota: usage + bytes, until: began + lasts }
         return bytes
       } catch (error) {
         if (!isOutOfSpace(error)) throw error

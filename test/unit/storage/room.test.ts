@@ -1,0 +1,33 @@
+import { afterEach, expect, test, vi } from 'vitest'
+
+vi.mock('../../../src/base/engine.ts', () => ({ isChromium: () => true }))
+afterEach(() => vi.unstubAllGlobals())
+
+/** Measures once a second for a minute, and returns the sizes that were allocated. */
+async function allocationsIfOneTakes(ms: number): Promise<number[]> {
+  let now = 0
+  const sizes: number[] = []
+  const truncate = async (bytes: number): Promise<void> => {
+    sizes.push(bytes)
+    now += ms
+  }
+  const file = { createWritable: async () => ({ truncate, abort: async () => {} }) }
+  const root = { removeEntry: async () => {}, getDirectoryHandle: async () => ({ getFileHandle: async () => file }) }
+  vi.resetModules()
+  const { hasRoom } = await import('../../../src/storage/room.ts')
+  vi.stubGlobal('performance', { now: () => now })
+  vi.stubGlobal('navigator', {
+    storage: { estimate: async () => ({ usage: 0, quota: 10e9 }), getDirectory: async () => root },
+    locks: { request: (_name: string, _options: unknown, run: () => unknown) => run() },
+  })
+  for (; now < 60_000; now += 1000) expect(await hasRoom(40e6)).toBe(true)
+  return sizes
+}
+
+test('the quota is proven again every ten seconds where that is cheap', async () => {
+  expect(await allocationsIfOneTakes(5)).toHaveLength(6)
+})
+
+test('a private window, where allocating fills memory, allocates rarely and little more than is wanted', async () => {
+  expect(await allocationsIfOneTakes(300)).toEqual([56e6])
+})
