@@ -219,7 +219,10 @@ test('without space the old secret stays valid; with space the old log goes, and
   await leaveFree(1_000_000)
   expect(await change(page, NEW)).toBe('QuotaExceeded')
   await expect(open(page, 'notes', { signaling, secret: NEW })).rejects.toThrow(/4 MB.*old secret is still valid/)
-  await page.evaluate(() => window.keeper.create('/later').then(() => window.keeper.close()))
+  // One megabyte is less than the log's reserve, so the old keeper writes once it has found more.
+  await leaveFree(8_000_000)
+  await expect(() => page.evaluate(() => window.keeper.create('/later'))).toPass({ timeout: 20_000 })
+  await page.evaluate(() => window.keeper.close())
 
   // The amount that the message names is enough.
   await leaveFree(4_000_000)

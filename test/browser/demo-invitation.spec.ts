@@ -7,8 +7,9 @@ const ready = (page: Page) =>
   page.waitForFunction(() => 'tabkeeperDemo' in globalThis, undefined, { polling: 50 }).then(() => page)
 
 test('a second browser joins by the invitation, both compute, the first closes, and the second finishes', {
-  tag: '@story',
-}, async ({ browser, openPage, server, complaints }) => {
+  // The closing page has about 100 ms to pass its vote on, while six threads paint.
+  tag: ['@story', '@alone'],
+}, async ({ browsers, openPage, server, complaints }) => {
   test.setTimeout(120_000)
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, firstStart: true })
   const address = `ws://127.0.0.1:${signal.address.port}/`
@@ -18,10 +19,7 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   const link = await first.locator('#invite-link').inputValue()
   expect(link).toContain(`${server.origin}/?signal=`)
 
-  // A context of its own shares nothing with the first one, like another browser or a private
-  // window.
-  const elsewhere = await browser.newContext()
-  const second = await elsewhere.newPage()
+  const [second] = (await browsers(1)) as [Page]
   await second.goto(link)
   await ready(second)
   // The dialog closes when the second browser has joined.
@@ -51,7 +49,7 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   expect(await runOf(second)).toBe(run)
   expect(new Set(makers).size).toBeGreaterThan(1)
   expect(makers).toHaveLength(64)
-  await elsewhere.close()
+  await second.close()
   await signal.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })

@@ -55,7 +55,14 @@ test.afterEach(() => puppets.end())
 function blindWorkers(): void {
   window.Worker = class extends Worker {
     constructor(url: string | URL, options?: WorkerOptions) {
-      const code = `import '${url}'; delete FileSystemFileHandle.prototype.createWritable; delete StorageManager.prototype.estimate`
+      // On a full disk even the creation of the probe's folder fails, which would be a measurement.
+      const code = `import '${url}'
+        delete StorageManager.prototype.estimate
+        const { getDirectoryHandle } = FileSystemDirectoryHandle.prototype
+        FileSystemDirectoryHandle.prototype.getDirectoryHandle = async function (name, options) {
+          if (name === 'tabkeeper-space') throw new TypeError('This worker cannot measure.')
+          return getDirectoryHandle.call(this, name, options)
+        }`
       super(URL.createObjectURL(new Blob([code], { type: 'text/javascript' })), options)
     }
   }
