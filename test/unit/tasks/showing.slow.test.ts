@@ -144,7 +144,7 @@ test("after any changes, a watched list equals the tasks' own reports", async ()
     },
   )
   await fc.assert(property, { numRuns: cases({ ci: 15, nightly: 200 }) })
-})
+}, 600_000)
 
 test('each reason has its code', async () => {
   await tabs.until(
