@@ -5,11 +5,25 @@ import { blocksOf } from '../fixtures/documents.ts'
 import { expect, test } from './applications.ts'
 import { run } from './examples.ts'
 
+const [program = '', showPending = ''] = blocksOf('test/browser/outbox.spec.ts', 'docs/guides/outbox.md', 2)
+
+test("the list of the outbox guide follows another tab's changes", async ({ tabs }) => {
+  const [page, other] = await tabs(2)
+  if (page === undefined || other === undefined) throw new Error('no page')
+  await run(page, showPending)
+  await other.evaluate(async () => {
+    window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'outbox-user-7' })
+    for (const text of ['draft', 'final']) await window.keeper.queue('outbox').add('edit', { text })
+  })
+  await expect(page.locator('li')).toHaveText([/^draft: no-/, /^final: no-/], { timeout: 20_000 })
+  await other.evaluate(async () => void (await window.keeper.queue('outbox').worker({ edit: () => {} })))
+  await expect(page.locator('li')).toHaveCount(0, { timeout: 20_000 })
+})
+
 test('the program of the outbox guide repeats a change with its key, and keeps the order', async ({
   tabs,
   complaints,
 }) => {
-  const [program = ''] = blocksOf('test/browser/outbox.spec.ts', 'docs/guides/outbox.md', 1)
   const [page] = await tabs(1)
   if (page === undefined) throw new Error('no page')
   const statuses = [429, 401, 201, 201]

@@ -1,6 +1,7 @@
-// Follows the guide to Node as a device. Only the package's source and sharp's version differ.
+// Follows the guide to Node as a device. Only the package's source, sharp's version and the
+// signaling server's port differ.
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import sharp from 'sharp'
@@ -12,10 +13,14 @@ import { serveFolder } from './static-server.ts'
 
 const PHOTOS = 12
 const MODULES = fileURLToPath(new URL('../../../node_modules', import.meta.url))
-const PAGE = `<script type="module">
-import * as tabkeeper from '/node_modules/tabkeeper/lib/min/index.js'
+const PAGE = `<script type="importmap">{ "imports": { "tabkeeper": "/node_modules/tabkeeper/lib/min/index.js" } }</script>
+<script type="module">
+import * as tabkeeper from 'tabkeeper'
 window.tabkeeper = tabkeeper
 </script>`
+const RUN_PAGE = `window.logged = []
+console.log = (line) => logged.push(line)
+import('/page.js').then(({ keeper }) => void (window.keeper = keeper))`
 const UNTIL_DONE = `const job = await queue.job('holiday')
 while ((await job.progress()).done < ${PHOTOS}) await new Promise((resolve) => setTimeout(resolve, 100))`
 /** A script that uses the queue while no page is open. */
@@ -47,12 +52,6 @@ const photoOf = (n: number): Promise<Buffer> =>
     .jpeg()
     .toBuffer()
 
-async function addPhotos(length: number): Promise<void> {
-  const photos: File[] = []
-  for (let n = 0; n < length; n++) photos.push(new File([await (await fetch(`/${n}.jpg`)).blob()], `${n}.jpg`))
-  await (await window.keeper.queue('photos').map('convert', photos, { id: 'holiday' })).added
-}
-
 async function describeResults(link: string): Promise<string[]> {
   const keeper = await window.tabkeeper.Keeper.join(link)
   const job = await keeper.queue('photos').job('holiday')
@@ -63,7 +62,7 @@ async function describeResults(link: string): Promise<string[]> {
 }
 
 export async function checkNodeDevice(tarball: string, folder: string): Promise<void> {
-  const blocks = blocksOf('test/integration/package/node-device.ts', 'docs/guides/node-devices.md', 5)
+  const blocks = blocksOf('test/integration/package/node-device.ts', 'docs/guides/node-devices.md', 6)
   const [install = '', command = ''] = blocks.filter((block) => !block.startsWith('//'))
   const write = (name: string, content: string | Buffer): void => writeFileSync(join(folder, name), content)
   const shells: Shell[] = []
@@ -98,11 +97,10 @@ export async function checkNodeDevice(tarball: string, folder: string): Promise<
     )
     await phone.start()
     const { page } = await phone.open()
-    const link = await page.evaluate(async (url) => {
-      window.keeper = await window.tabkeeper.Keeper.openGroup({ name: 'a', signaling: [url], onInvitation: Boolean })
-      await window.keeper.queue('photos').pause()
-      return window.keeper.invitation({ page: location.href })
-    }, signal)
+    write('page.js', readFileSync(join(folder, 'page.js'), 'utf8').replace('ws://127.0.0.1:8787', signal))
+    await page.evaluate(RUN_PAGE)
+    await page.evaluate(() => window.keeper.queue('photos').pause())
+    const link = String(await page.evaluate('logged[0]'))
     write('link.txt', link)
     const node = (...args: string[]): Promise<string> => run(process.execPath, args, folder, { TABKEEPER_LINK: link })
     const first = type(command)
@@ -114,7 +112,8 @@ export async function checkNodeDevice(tarball: string, folder: string): Promise<
       },
       { polling: 100 },
     )
-    await page.evaluate(addPhotos, PHOTOS)
+    await (await page.$('input'))?.uploadFile(...Array.from({ length: PHOTOS }, (_, n) => join(folder, `${n}.jpg`)))
+    await page.waitForFunction("logged.includes('stored')", { polling: 100, timeout: 180_000 })
     await phone.kill()
     await first.close('SIGKILL')
     await node('--input-type=module', '-e', withQueue('await queue.resume()'))
