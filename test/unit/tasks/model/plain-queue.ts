@@ -68,6 +68,12 @@ export class PlainQueue {
     this.#failDependents()
   }
 
+  /** A `delay` counts from when the task is stored, which a file's copy can postpone. */
+  startDelay(id: string): void {
+    const task = this.get(id)
+    task.placedAt = this.#now() + task.delay + SLACK
+  }
+
   start(id: string): void {
     const task = this.get(id)
     const isCurrent = task.state === 'open' || (task.state !== 'done' && this.#now() < task.endedAt + SLACK)

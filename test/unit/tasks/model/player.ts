@@ -131,7 +131,7 @@ class Player {
     const dependencies: string[][] = []
     for (const { after } of tasks) dependencies.push(await this.#existing(after))
     const objects = [this.#page.queue, this.#page.another()] as const
-    const calls = tasks.map((task, at) => {
+    const calls = tasks.map(async (task, at) => {
       const { group, priority, timing, retries } = task
       const [id, after] = [`t${this.#model.tasks.size}`, dependencies[at] ?? []]
       this.#behaviour.set(id, { ...task })
@@ -144,7 +144,8 @@ class Player {
       } as const
       const options = { id, group, priority, after, retry: retries, maxCrashes: 99, ...timings[timing] }
       const input = { id, file: task.hasFile ? photo() : null }
-      return objects[task.object].add(name, input, { ...options, onDepFail: task.runsAnyway ? 'run' : 'fail' })
+      await objects[task.object].add(name, input, { ...options, onDepFail: task.runsAnyway ? 'run' : 'fail' })
+      if (timing === 'delay') this.#model.startDelay(id)
     })
     await this.#tabs.until(Promise.all(calls))
   }
