@@ -99,7 +99,7 @@ const CI: Readonly<Record<string, Work>> = {
   'sim-files': seeds('files', '1-10'),
   'sim-jobs': seeds('jobs', '1-3'),
   'sim-devices': seeds('devices', '1-16'),
-  'sim-space': seeds('space', '7-12'),
+  'sim-space': seeds('space', '17-22'),
   'sim-restored': seeds('restored', '1-10'),
   'sim-visits': seeds('visits', '1-10'),
   'sim-secret': seeds('secret', '1-10'),

@@ -18,6 +18,8 @@ const MEASURE_MS = 500
 const OUTDATED_MS = 1000
 /** Where space is limited, it is also outdated by so many bytes, since files may have taken it. */
 const OUTDATED_BYTES = 1_000_000
+/** The largest write, in bytes. */
+const WRITE_BYTES_MAX = 2 ** 20
 /** So many tabs may admit writes concurrently, before one of them sees those of the others. */
 const WRITERS_MAX = 3
 /** How often a full disk is measured while nothing is written, in milliseconds. */
@@ -138,8 +140,11 @@ export class Space {
 
   ticked(): void {
     for (const gate of this.#gates) gate.ahead *= DECAY
+    // A write that another tab forwards does not wait for a measurement. So the last one must stay
+    // current for as long as it could refuse a single write.
+    const mayRefuse = this.#hasRefused || this.free < this.reserve + this.logs * WRITE_BYTES_MAX
     if (this.#unmeasured > UNMEASURED_BYTES) this.measureIfOlder(MEASURE_MS)
-    else if (this.isShort) this.measureIfOlder(IDLE_MS)
+    else if (mayRefuse) this.measureIfOlder(IDLE_MS)
   }
 
   /** Returns true if the last measurement is recent enough. Otherwise it starts another one. */
