@@ -204,6 +204,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     const closes = words[1] === 'closes'
     stage.turn(stage.actor(id(words[0])), [{ kind: 'stepDownRequested', reason: 'the page closes', closes }])
   },
+  /** `nospace 1`: the disk of 1 has no room for the entries that it has missed. */
+  nospace: (stage, words) => {
+    stage.turn(stage.actor(id(words[0])), [{ kind: 'snapshotWanted' }])
+  },
   /** `hide 1`, `reveal 1`: the page of 1 is hidden, or visible again. */
   hide: (stage, words) => {
     for (const word of words) stage.turn(stage.actor(id(word)), [{ kind: 'visibilityChanged', hidden: true }])
