@@ -34,6 +34,8 @@ interface Place {
   liesUntil: number
   /** Until then it sends nothing. */
   muteUntil: number
+  /** Until then its store is not cleared, because its files may have no second copy yet. */
+  sparedUntil: number
   lied: boolean
 }
 
@@ -52,6 +54,7 @@ const PIECE = LIMITS.filePieceBytes
 const DURATION = 90_000
 const STEP = 250
 const PATIENCE = 240_000
+const COPIED_WITHIN = 15_000
 
 /** Errors that the faults of this simulation can cause. */
 const isExpected = (error: unknown): boolean =>
@@ -119,6 +122,7 @@ export class FilesRun {
         returnsAt: 0,
         liesUntil: 0,
         muteUntil: 0,
+        sparedUntil: 45_000,
         lied: false,
       }
       this.#places.push(place)
@@ -255,7 +259,13 @@ export class FilesRun {
     if (kind <= 1 && page !== null && others.length >= 2) {
       this.#count('left')
       this.#leave(place, now + this.#pick([300, 3000, 45_000]))
-    } else if (kind === 2 && !this.#cleared && page !== null && others.length === BROWSERS - 1 && now > 45_000) {
+    } else if (
+      kind === 2 &&
+      !this.#cleared &&
+      page !== null &&
+      others.length === BROWSERS - 1 &&
+      now > place.sparedUntil
+    ) {
       // Only once, because two copies do not survive two such losses at the same time.
       this.#count('cleared')
       this.#cleared = true
@@ -268,6 +278,8 @@ export class FilesRun {
     } else if (kind === 4) {
       this.#count('mute')
       place.muteUntil = now + 8000
+      // An `add` resolves with one copy if no other browser answers. Maintenance makes the second.
+      place.sparedUntil = Math.max(place.sparedUntil, place.muteUntil + COPIED_WITHIN)
     } else if (kind === 5) {
       this.#count('full')
       browser.store.free = this.#pick([0, PIECE / 2, 20 * PIECE])
