@@ -18,18 +18,17 @@ const keeper = await Keeper.open({
 })
 const queue = keeper.queue('primes')
 const job = keeper.cell<string[]>('job')
-const own = new Set<string>()
 
-await queue.worker({
-  count(from: number, { id }) {
+const own = await queue.worker({
+  count(from: number, { worker }) {
     let primes = 0
     for (let n = Math.max(from, 2); n < from + PART; n++) {
       let divisor = 2
       while (divisor * divisor <= n && n % divisor !== 0) divisor++
       if (divisor * divisor > n) primes++
     }
-    own.add(id)
-    return primes
+    // A task may run in two tabs, but has one result. So the result names the worker that counts.
+    return { found: primes, worker }
   },
 })
 say('Open this page in more tabs, and count.')
@@ -44,11 +43,13 @@ button.addEventListener('click', async () => {
 // Every tab shows the progress, also if the tab that began the job has closed.
 for await (const now of job.watch()) {
   const ids = now?.value ?? []
-  let [done, primes] = [0, 0]
-  const show = (found: number) => {
+  let done = 0
+  let mine = 0
+  let primes = 0
+  const show = ({ found, worker }: { found: number; worker: string }) => {
     primes += found
+    if (worker === own.id) mine++
     bar.value = ++done / ids.length
-    const mine = ids.filter((id) => own.has(id)).length
     say(`${done} of ${ids.length} parts, ${mine} by this tab: ${primes.toLocaleString()} primes`)
     button.disabled = done < ids.length
   }
