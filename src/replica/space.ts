@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../base/ids.ts'
+import { LIMITS } from '../base/limits.ts'
 import { isWitness } from '../base/witness-id.ts'
 import type { ReplicaServer } from '../sessions/orders.ts'
 import { bytesOfCopy, RESERVE_BYTES } from '../storage/copy-size.ts'
@@ -18,8 +19,6 @@ const MEASURE_MS = 500
 const OUTDATED_MS = 1000
 /** Where space is limited, it is also outdated by so many bytes, since files may have taken it. */
 const OUTDATED_BYTES = 1_000_000
-/** The largest write, in bytes. */
-const WRITE_BYTES_MAX = 2 ** 20
 /** So many tabs may admit writes concurrently, before one of them sees those of the others. */
 const WRITERS_MAX = 3
 /** How often a full disk is measured while nothing is written, in milliseconds. */
@@ -86,7 +85,7 @@ export class Space {
     return this.free < EXHAUSTED_BYTES
   }
 
-  /** True if only deletions are admitted. */
+  /** True if even neutral writes are refused. */
   get isFull(): boolean {
     return this.free < RESERVE_BYTES - NEUTRAL_BYTES
   }
@@ -104,7 +103,9 @@ export class Space {
       const spare = this.free - this.logs * writers * (gate.ahead + bytes) - this.reserve
       if (spare < 0) {
         const kind = growth()
-        if (kind === 'growing' || (kind === 'neutral' && spare < -NEUTRAL_BYTES)) {
+        // A full device must be able to return its tasks, or the other devices would wait for it.
+        const isExempt = kind === 'deleting' || (kind === 'releasing' && hasOtherDevice(this.#parts.peer))
+        if (kind === 'growing' || (!isExempt && spare < -NEUTRAL_BYTES)) {
           if (!this.#hasRefused) this.#parts.onFull()
           this.#hasRefused = true
           this.measureIfOlder(MEASURE_MS)
@@ -142,7 +143,7 @@ export class Space {
     for (const gate of this.#gates) gate.ahead *= DECAY
     // A write that another tab forwards does not wait for a measurement. So the last one must stay
     // current for as long as it could refuse a single write.
-    const mayRefuse = this.#hasRefused || this.free < this.reserve + this.logs * WRITE_BYTES_MAX
+    const mayRefuse = this.#hasRefused || this.free < this.reserve + this.logs * LIMITS.packetBytesMax
     if (this.#unmeasured > UNMEASURED_BYTES) this.measureIfOlder(MEASURE_MS)
     else if (mayRefuse) this.measureIfOlder(IDLE_MS)
   }

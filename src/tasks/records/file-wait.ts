@@ -11,7 +11,7 @@ export const lacksFiles = ({ state, delay, failure }: TaskRecord): boolean =>
   state === 'wait' && delay > 0 && failure?.name === MISSING_FILE
 
 /**
- * True if the task's last worker has returned it because that browser had no space for its files.
+ * True if the task's last worker has returned it because that browser had no space.
  */
 export const lackedSpace = (record: TaskRecord): boolean =>
   lacksFiles(record) && record.failure?.code === 'QuotaExceeded'

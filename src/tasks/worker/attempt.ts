@@ -8,10 +8,10 @@ import { UnfetchedValue } from '../values/value.ts'
 import { BatchRun } from './batch-run.ts'
 import { type ActiveRun, completion } from './completion.ts'
 import type { Call, Runner } from './executor.ts'
-import { fetchInput } from './file-handler.ts'
+import { fetchInput, withoutRoom } from './file-handler.ts'
 import type { CachedJob } from './job-cache.ts'
 import { spillIfLarge } from './result-spill.ts'
-import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
+import { GIVEN_BACK, isDiskFull, type Outcome } from './write-outcome.ts'
 
 /** A task that waits for a job polls with a growing delay between these bounds, in milliseconds. */
 const LOOK_AFTER_MIN = 100
@@ -93,6 +93,12 @@ export class Attempt {
     return this.#batch?.refused(error, op).catch((other) => this.failed(other)) ?? this.#run.blame.failure(error)
   }
 
+  /** Passes on an error of the handler's context. If the disk is full, the task is not at fault. */
+  readonly rethrow = (error: unknown): never => {
+    if (isDiskFull(error)) this.#run.blame.insteadOfFailure = withoutRoom(this.#run.queue, error)
+    throw error
+  }
+
   async #call(runner: Runner, { input, checkpoint }: Parts, job?: CachedJob): Promise<Outcome> {
     const run = this.#run
     const range = this.#range
@@ -107,7 +113,8 @@ export class Attempt {
     // An UnfetchedValue is an input with files, which may have to come from another browser.
     const given = input instanceof UnfetchedValue ? await fetchInput(run, input.value) : input
     if (run.ending.aborted !== null) throw task.signal.reason
-    const after = async (): Promise<unknown[]> => (range ? [] : resultsOfAfter(queue, paths, record, task.signal))
+    const after = async (): Promise<unknown[]> =>
+      range ? [] : resultsOfAfter(queue, paths, record, task.signal).catch(this.rethrow)
     const context = Object.assign(task, { checkpoint, shared: shared?.value, after, index: range?.first })
     const call = this.#callOf(job)
     const times = { since, fetchedAt: queue.clock.now() }

@@ -40,6 +40,8 @@ export interface BlamePlan {
 export class Blame {
   /** The input of the job's item that a failure concerns. */
   item: unknown
+  /** Returns the task. It is set once this device has lacked space for the attempt. */
+  insteadOfFailure: Outcome | undefined
   readonly #context: QueueContext
   readonly #plan: BlamePlan
   readonly #by: string
@@ -94,6 +96,7 @@ export class Blame {
 
   /** Returns the outcome of a failed attempt: the task waits for a retry or fails permanently. */
   failure(error: unknown, isBatch = false): Outcome {
+    if (this.insteadOfFailure) return this.insteadOfFailure
     const failure = withFileOf(this.item, failureOf(error))
     const { executor, wid, offer, outages } = this.#plan
     // A task's timeout may expire before the connection of its crashed guest breaks.

@@ -9,7 +9,7 @@ import { doneRecord } from '../transitions.ts'
 import { holdersOf } from '../values/file-holders.ts'
 import { filesOf } from '../values/file-part.ts'
 import type { OutgoingValue, ValueLimit } from '../values/outgoing.ts'
-import type { Blame, BlamePlan } from './blame.ts'
+import type { BlamePlan } from './blame.ts'
 import { type FileRun, storeResult } from './file-handler.ts'
 import type { RunContext } from './handler-context.ts'
 import type { JobCache } from './job-cache.ts'
@@ -43,7 +43,6 @@ export interface ActiveRun extends FileRun {
   readonly also: Op[]
   readonly ending: RunEnding
   readonly timer: RunTimer
-  readonly blame: Blame
   readonly releaseSlot: () => void
 }
 

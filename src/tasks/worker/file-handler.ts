@@ -22,7 +22,9 @@ import type { FilePart } from '../values/file-part.ts'
 import { FileSteps, fetchValue, missingFileMessage, storeFor } from '../values/files.ts'
 import type { OutgoingValue } from '../values/outgoing.ts'
 import { fromValue, hasFiles, type Value } from '../values/value.ts'
+import type { Blame } from './blame.ts'
 import { UnfitError } from './unfit-error.ts'
+import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
 
 /*
  * Fetches the files of a task's input, and stores the files of its result. Files live in the
@@ -41,6 +43,7 @@ export interface FileRun {
   readonly queue: QueueContext
   readonly paths: QueuePaths
   readonly task: Pick<TaskContext, 'id' | 'worker' | 'token' | 'signal'>
+  readonly blame: Blame
 }
 
 /** A result whose files are stored. */
@@ -61,17 +64,11 @@ async function withoutBlame<T>(run: FileRun, files: Promise<T>, returned: Return
     return await files
   } catch (error) {
     if (hasCode(error, 'QuotaExceeded')) {
-      const { queue, paths, task } = run
-      const message = `${queue.device ?? 'the worker'} had no room: ${error.message}`
+      const { queue, paths, blame } = run
       const workers = await new QueueFacts(queue, paths).workers()
       // The dispatcher now avoids this worker, so the task needs no backoff if there is another.
       const delay = workers.some(({ browser }) => browser !== queue.files?.browser) ? 1 : RETRY_AFTER
-      await giveBackAfter(
-        run,
-        { why: { name: MISSING_FILE, message, code: error.code }, delay, returned },
-        task.signal,
-        0,
-      )
+      blame.insteadOfFailure = withoutRoom(queue, error, returned, delay)
       throw error
     }
     // Rethrow if the value itself is invalid, or the run has ended.
@@ -184,16 +181,27 @@ function waitingRecord(record: TaskRecord, { why, delay, returned }: Returning):
   return postponedRecord(returned(record), next, why)
 }
 
+/** The outcome of a run that lacked space. It makes the dispatcher avoid this worker for a while. */
+export function withoutRoom(
+  { device }: QueueContext,
+  error: Error,
+  returned: Returning['returned'] = givenBackRecord,
+  delay: number = RETRY_AFTER,
+): Outcome {
+  const message = `${device ?? 'the worker'} had no room: ${error.message}`
+  const why = { name: MISSING_FILE, message, code: 'QuotaExceeded' }
+  return { ...GIVEN_BACK, record: (before) => waitingRecord(before, { why, delay, returned }) }
+}
+
 /**
- * Returns the task to the queue after `wait` milliseconds, or after half its timeout if that is
- * shorter, unless the signal aborts first. The run then sees its lease deleted, as if
- * the dispatcher had revoked it.
+ * Returns the task to the queue after WAIT_FOR_FILE, or after half its timeout if that is shorter,
+ * unless the signal aborts first. The run then sees its lease deleted, as if the dispatcher had
+ * revoked it.
  */
 async function giveBackAfter(
   { queue: { client, clock }, paths, task: { id, worker, token } }: FileRun,
   returning: Returning,
   signal: AbortSignal,
-  wait: number = WAIT_FOR_FILE,
 ): Promise<void> {
   const lease = paths.parse(token.path)
   // A speculative run, which duplicates another worker's run, has no lease of its own to return.
@@ -203,9 +211,9 @@ async function giveBackAfter(
     const record = readRecord(node?.data ?? null)
     // The task has already ended. The worker learns that through its lease.
     if (node === null || record === null || isTerminal(record)) return
-    if (!hasWaited && wait > 0) {
+    if (!hasWaited) {
       // Act before the attempt times out, which would count as a failure.
-      await sleep(clock, record.timeout > 0 ? Math.min(wait, record.timeout / 2) : wait, signal)
+      await sleep(clock, record.timeout > 0 ? Math.min(WAIT_FOR_FILE, record.timeout / 2) : WAIT_FOR_FILE, signal)
     }
     // One transaction deletes the lease (operation 0) and writes the record.
     const returned = settleRun(paths, lease, node.stat.version, waitingRecord(record, returning), [])

@@ -264,15 +264,18 @@ export class SessionWorker implements AsyncDisposable {
     const meter = this.#meter
     if (this.#offeredSlots > 0 && this.#runPlan.jobs.isCrowded && !this.#offeredCrowded) {
       this.#offeredCrowded = true
-      void this.#writeOffer()
+      void this.#writeOffer(true)
     }
     if (this.#offeredSlots === 0 || !meter.ran(duration, transfers) || meter.pace === undefined) return
-    void this.#writeOffer()
+    void this.#writeOffer(true)
     if (gainsByPrefetch(meter.pace) || this.#record.speculative) this.#runPlan.right.keepFresh()
   }
 
-  /** Writes the offer to the worker's znode. Writes are serialized, so the latest offer wins. */
-  #writeOffer(): Promise<void> {
+  /**
+   * Writes the offer to the worker's znode. Writes are serialized, so the latest offer wins. With
+   * `isHint`, only advice to the dispatcher has changed, so the worker survives a full disk.
+   */
+  #writeOffer(isHint = false): Promise<void> {
     this.#writingOffer = this.#writingOffer.then(async () => {
       const { client } = this.#context
       const write = ({ pace, idle }: Pick<WorkerRecord, 'pace' | 'idle'> = {}): Promise<unknown> => {
@@ -290,7 +293,7 @@ export class SessionWorker implements AsyncDisposable {
       try {
         // If a quota is exceeded, write without the fields that the dispatcher can do without.
         await write({ pace: this.#meter.pace, idle: this.#offeredIdle }).catch((error) =>
-          hasCode(error, 'QuotaExceeded') ? write() : Promise.reject(error),
+          hasCode(error, 'QuotaExceeded') ? isHint || write() : Promise.reject(error),
         )
       } catch (error) {
         if (!sessionIsOver(error) && !hasCode(error, 'NoNode')) this.#fail(error)

@@ -22,6 +22,7 @@ import { leaseName, type QueuePaths, type TaskLease } from '../queue-paths.ts'
 import { failureOf } from '../records/failure.ts'
 import { entryOf } from '../records/job-records.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
+import { PREFETCH_WAIT_MAX } from '../records/worker-record.ts'
 import type { RunEnd } from '../task-error.ts'
 import * as transitions from '../transitions.ts'
 import { failedOp } from '../transitions.ts'
@@ -31,6 +32,7 @@ import { Attempt, type Parts } from './attempt.ts'
 import { Blame } from './blame.ts'
 import type { ActiveRun, AttemptPlan } from './completion.ts'
 import type { Runner } from './executor.ts'
+import { withoutRoom } from './file-handler.ts'
 import type { GroupCommit } from './group-commit.ts'
 import { handlerContext, type RunContext } from './handler-context.ts'
 import { RunEnding, runEnded } from './run-ending.ts'
@@ -256,7 +258,9 @@ export class TaskRun {
     const record = transitions.withOwnTimeout(stored)
     const { isSpeculative } = this
     // Only the original run stores progress and checkpoints, so that they never go backwards.
-    const journal = new RunJournal(clock, record, async () => (isSpeculative ? undefined : this.#report(journal)))
+    const journal: RunJournal = new RunJournal(clock, record, async () =>
+      isSpeculative ? undefined : this.#report(journal).catch(attempt.rethrow),
+    )
     this.#needsRight = isSpeculative || isAnnounced || transitions.isPrefetched(lease.data)
     const slot = this.#needsRight ? this.#waitForSlot(record) : this.#takeSlot()
     if (slot !== null) await slot
@@ -283,6 +287,7 @@ export class TaskRun {
       journal,
       isClosing: this.#plan.isClosing,
       refused: isSpeculative ? null : (error, op) => attempt.refused(error, op),
+      withoutRoom: (error) => withoutRoom(this.#context, error),
       commit: (ops) => this.#settle(ops),
       mustGiveBack: () => this.#ending.ended === 'Closing',
     })
@@ -356,6 +361,8 @@ export class TaskRun {
     const { slots, commits, nextTurn, executor } = this.#plan
     if (this.#ending.aborted !== null) return null
     if (hasFiles(record.value)) void this.#fetchAhead(record.value)
+    const { clock } = this.#context
+    const since = clock.now()
     return new Promise((resolve) => {
       const proceed = (): void => {
         const phase = this.#phase
@@ -369,7 +376,10 @@ export class TaskRun {
         // the task back first.
         this.#phase = { kind: 'starting', cancel: proceed, releaseSlot: this.#occupySlot() }
         // If the page relays its replica's traffic, only the reply proves that the marker has left.
-        const reply = executor.isInPage && this.#context.isRelaying?.() ? this.#startZxid : null
+        // A late start also needs the reply: handlers that block the page hide a part of the
+        // lease's age, so the dispatcher may be recalling it, and the task would run twice.
+        const isLate = clock.now() - since > PREFETCH_WAIT_MAX / 2
+        const reply = executor.isInPage && (isLate || this.#context.isRelaying?.()) ? this.#startZxid : null
         const start = (): void => nextTurn(proceed)
         // Start the handler in its own event-loop turn. A CPU-bound handler would otherwise keep
         // the writes from being sent, and a pause or cancellation from being received.

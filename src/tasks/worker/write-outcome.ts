@@ -1,4 +1,4 @@
-import { hasCode } from '../../base/errors.ts'
+import { hasCode, type KeeperError } from '../../base/errors.ts'
 import type { Op } from '../../client/api.ts'
 import { FILES } from '../../files/records.ts'
 import { sleep } from '../../recipes/deadline.ts'
@@ -44,6 +44,10 @@ const WRITE_AGAIN_AFTER = 5000
 const hasChanged = ({ index, code }: FailedOp): boolean =>
   index === 0 || (index === 1 && (code === 'BadVersion' || code === 'NoNode'))
 
+/** True if a disk lacks space. A quota on znodes differs in that it refuses one operation. */
+export const isDiskFull = (error: unknown): error is KeeperError & { readonly code: 'QuotaExceeded' } =>
+  hasCode(error, 'QuotaExceeded') && failedOp(error) === null
+
 interface EndedRun {
   /** The znode that assigns this attempt to the worker. */
   readonly lease: TaskLease
@@ -58,6 +62,8 @@ interface EndedRun {
    * writes nothing, and returns `lease lost`.
    */
   readonly refused: ((error: unknown, op: Op | undefined) => Promise<Outcome>) | null
+  /** Returns the outcome that gives the task back because the disk is full. */
+  readonly withoutRoom: (error: Error) => Outcome
   readonly commit: (ops: readonly Op[]) => Promise<void>
   /** True if the run was interrupted because the worker closes, or its page is hidden or frozen. */
   readonly mustGiveBack: () => boolean
@@ -81,6 +87,7 @@ export async function writeOutcome(
   let outcome = first
   let { record, version } = run
   let isWithoutJournal = false
+  let hasLackedRoom = false
   for (;;) {
     let refused: FailedOp | null
     try {
@@ -100,12 +107,15 @@ export async function writeOutcome(
       if (refused === null || !hasChanged(refused)) {
         if (sessionIsOver(error)) throw error
         // The result or one of the handler's operations was refused, which normally fails the
-        // attempt. There is one exception: NoNode below FILES means that a result file's
-        // *reservation* (the ephemeral znode that protects it from cleanup) has expired. The task
-        // is not at fault then, and is given back. `also` starts at operation 2 of the transaction.
+        // attempt. But the task is not at fault, and is given back, if the disk is full or after
+        // NoNode below FILES. That means that a result file's *reservation* (the ephemeral znode
+        // that protects it from cleanup) has expired. `also` starts at operation 2.
         const op = outcome.also[(refused?.index ?? 0) - 2]
-        if (outcome.isResult) {
-          if (run.refused === null) return 'lease lost'
+        if (run.refused === null) return 'lease lost'
+        if (isDiskFull(error) && !hasLackedRoom) {
+          hasLackedRoom = true
+          outcome = run.withoutRoom(error)
+        } else if (outcome.isResult) {
           const hasExpired = op?.path.startsWith(`${FILES}/`) && refused?.code === 'NoNode'
           outcome = hasExpired ? GIVEN_BACK : await run.refused(error, op)
         } else if (!hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error

@@ -197,7 +197,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
   tail(
     'speculation-saves-checkpoints',
     'a speculative run overwrites the checkpoints of the first run',
-    edit('worker/task-run', '(isSpeculative ? undefined : this.#report(journal))', 'this.#report(journal)'),
+    edit('worker/task-run', 'isSpeculative ? undefined : this.#report(journal)', 'this.#report(journal)'),
   ),
   tail(
     'loser-gets-the-next',

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { KeeperError } from '../../../src/base/errors.ts'
 import { decodeRecord } from '../../../src/tasks/records/task-record.ts'
 import type { AddOptions } from '../../../src/tasks/task-types.ts'
 import { recall } from '../../../src/tasks/transitions.ts'
@@ -122,6 +123,20 @@ describe('a prefetched task', () => {
     expect(await tabs.until(next.state())).toBe('running')
   })
 
+  test('does not run twice if a recall has overtaken its late start', async () => {
+    const { member, next } = await behindLongTask(650)
+    const record = tabs.nodeAt(paths.record('next'))
+    const term = tabs.nodeAt(paths.ctl)?.stat.version ?? 0
+    const lease = { wid: member.worker.id, id: 'next', attempt: 0 }
+    const ops = recall(paths, term, lease, record?.stat.version ?? 0, decodeRecord(record?.data ?? null))
+    await tabs.pass(400)
+    // The page hears of the recall only after its slot has become free.
+    member.tab.deafen(300)
+    await tabs.until(member.tab.client.multi(ops))
+    await tabs.until(next.result())
+    expect(tabs.startedIds).toEqual(['long', 'next'])
+  })
+
   test('does not count the loss of its worker as a crash', async () => {
     const { member, long, next } = await behindLongTask(3000)
     member.tab.expire()
@@ -134,7 +149,7 @@ describe('a prefetched task', () => {
     const member = await tabs.join()
     await tabs.add(900)
     const next = await tabs.add(5000, { timeout: 100 })
-    await tabs.pass(900)
+    await tabs.pass(950)
     expect(tabs.startedIds).toContain(next.id)
     member.tab.freeze()
     // The dispatcher waits two seconds longer than the timeout.
@@ -280,4 +295,15 @@ test('a paused worker takes no task until it is resumed', async () => {
   worker.resume()
   await tabs.until(task.result())
   expect(tabs.starts).toMatchObject([{ attempt: 0 }])
+})
+
+test('a worker continues if a full disk refuses the write of its pace', async () => {
+  const member = await tabs.join()
+  const refused: string[] = []
+  member.tab.client.setData = async (path) => {
+    refused.push(path)
+    throw new KeeperError('QuotaExceeded')
+  }
+  expect(await tabs.until((await tabs.addAll(20, 500)).result())).toHaveLength(20)
+  expect(refused).toContain(paths.worker(member.worker.id))
 })
