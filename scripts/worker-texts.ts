@@ -28,6 +28,7 @@ export async function bundleWorker(name: string, plugins: readonly Plugin[] = []
     input: { [name]: join(top, `workers/${name}.ts`) },
     platform: 'browser',
     transform: TARGET,
+    optimization: { inlineConst: { mode: 'all', pass: 3 } },
     plugins: [...plugins],
   })
   const { output } = await bundle.generate({
