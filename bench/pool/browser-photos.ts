@@ -9,6 +9,8 @@ export interface BrowserPhotoResult extends PhotoResult {
   readonly idleWrite: number
   readonly busyWrite: number
   readonly lostSessions: number
+  /** How many tasks each worker has run. */
+  readonly runs: readonly number[]
 }
 
 type Here = Window & { finish(): Promise<number>; stopWriting(): Promise<readonly number[]> }
@@ -85,5 +87,14 @@ export async function runBrowserPhotos(
   const runs = await Promise.all(workers.map((tab) => tab.evaluate(() => (window as unknown as Here).finish())))
   const lostSessions = (await sessions()).filter((id, at) => id !== sessionsBefore[at]).length
   const ranAtOrigin = job.worksAtOrigin ? (runs[0] ?? 0) : 0
-  return { ideal: idealOf(job, tabs.length, job.mbit), took, left, ranAtOrigin, idleWrite, busyWrite, lostSessions }
+  return {
+    ideal: idealOf(job, tabs.length, job.mbit),
+    took,
+    left,
+    ranAtOrigin,
+    idleWrite,
+    busyWrite,
+    lostSessions,
+    runs,
+  }
 }

@@ -54,6 +54,7 @@ export async function benchPoolFiles(): Promise<void> {
         const result = await runBrowserPhotos(tabs, network, `photos-${worksAtOrigin}`, job)
         const writes = `${Math.round(result.busyWrite)} ms, and ${Math.round(result.idleWrite)} ms on idle links`
         console.log(`${lineOf(job, result)}\n      a write took ${writes} (p95); ${result.lostSessions} sessions lost`)
+        console.log(`      the workers ran ${result.runs.join(', ')} tasks`)
       }
     })
   }
