@@ -1,4 +1,5 @@
 import { type IDBPDatabase, type IDBPTransaction, openDB } from 'idb'
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
 import { oneAtATime, retryAborted, transact } from '../base/transactions.ts'
@@ -28,7 +29,9 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
   const open = (): Promise<IDBPDatabase> => {
     if (opened === null) {
       opened = openDB(name, 1, {
-        upgrade(db) {
+        upgrade(db, _from, _to, { done }) {
+          // If the browser aborts the upgrade, `openDB` rejects too.
+          done.catch(swallow())
           db.createObjectStore('files')
           db.createObjectStore('pieces')
         },

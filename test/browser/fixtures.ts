@@ -171,7 +171,7 @@ const openTabs = (context: BrowserContext, count: number): Promise<Page[]> =>
 
 async function listen(context: BrowserContext, complaints: string[]): Promise<void> {
   await context.addInitScript(SWITCH_ON)
-  context.on('weberror', (error) => complaints.push(`uncaught: ${error.error().stack ?? error.error().message}`))
+  context.on('weberror', (error) => complaints.push(`uncaught: ${error.error().stack || error.error().message}`))
   context.on('console', (message) => {
     collect(message.page(), message.text())
     if (message.type() === 'error') complaints.push(`console: ${message.text()} (${message.location().url})`)

@@ -4,6 +4,7 @@
  * ensemble can be opened only with the data that is stored here.
  */
 import { type IDBPDatabase, openDB } from 'idb'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
@@ -41,8 +42,13 @@ const STORE = 'changes'
 
 async function using<T>(name: string, act: (db: IDBPDatabase) => Promise<T>): Promise<T> {
   try {
-    const upgrade = (created: IDBPDatabase): void => void created.createObjectStore(STORE, { keyPath: 'child' })
-    const db = await openDB(changesDatabase(name), 1, { upgrade })
+    const db = await openDB(changesDatabase(name), 1, {
+      upgrade(created, _from, _to, { done }) {
+        // If the browser aborts the upgrade, `openDB` rejects too.
+        done.catch(swallow())
+        created.createObjectStore(STORE, { keyPath: 'child' })
+      },
+    })
     return await act(db).finally(() => db.close())
   } catch (cause) {
     const code = isOutOfSpace(cause) ? 'QuotaExceeded' : 'StorageFailed'
