@@ -177,6 +177,8 @@ export class FilesRun {
     place.queue = queue
     const look = async ({ file, back }: { readonly file: Blob; readonly back: boolean }): Promise<string | Blob> => {
       this.#count('run')
+      // A result's second copy follows the completion.
+      if (back) place.sparedUntil = Math.max(place.sparedUntil, this.#tabs.server.now + COPIED_WITHIN)
       const bytes = new Uint8Array(await file.arrayBuffer())
       return back ? new Blob([bytes]) : digestOf(bytes)
     }
