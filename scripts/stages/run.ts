@@ -1,9 +1,9 @@
 // Runs stages. The output of each goes into out/<stage>.log, and is printed only if the stage fails.
 import { spawn } from 'node:child_process'
 import { createWriteStream, mkdirSync, rmSync } from 'node:fs'
-import { constants, setPriority } from 'node:os'
 import { createInterface } from 'node:readline'
 import { stripVTControlCharacters } from 'node:util'
+import { HAS_AUTOGROUPS, runWhenIdle } from './priority.ts'
 import { inShort, readReport, type Tests } from './reports.ts'
 import type { Stage } from './table.ts'
 
@@ -33,8 +33,9 @@ function execute({ name, command, env, runner, lane }: Stage): Promise<{ status:
   const child = spawn(program, args, {
     env: { ...process.env, ...env, BROWSER_TESTS: name },
     stdio: ['ignore', 'pipe', 'pipe'],
+    detached: lane === 'background' && HAS_AUTOGROUPS,
   })
-  if (lane === 'background' && child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_LOW)
+  if (lane === 'background') runWhenIdle(child)
   for (const input of [child.stdout, child.stderr])
     createInterface({ input }).on('line', (coloured) => {
       const line = stripVTControlCharacters(coloured)
@@ -85,8 +86,7 @@ export async function runStages(stages: readonly Stage[]): Promise<readonly Resu
   }
   const ordinary = stages.filter(({ lane }) => lane === undefined)
   const background = stages.filter(({ lane }) => lane === 'background')
-  const light = stages.filter(({ lane }) => lane === 'light')
-  await Promise.all([drain(ordinary, light, background), drain(ordinary), drain(light, background), drain(background)])
+  await Promise.all([drain(ordinary, background), drain(ordinary), drain(background)])
   await drain(stages.filter(({ lane }) => lane === 'alone'))
   return results
 }

@@ -1,5 +1,5 @@
 // The stages of `npm test`, `npm run test:ci` and `npm run test:nightly`. Stages start in the order
-// of this table, so the long ones of a tier come first.
+// of this table, so short ones come last, where they even out the lanes.
 import type { Runner } from './reports.ts'
 
 export interface Stage {
@@ -11,11 +11,11 @@ export interface Stage {
   readonly runner?: Runner
   readonly env?: Readonly<Record<string, string | undefined>>
   /**
-   * By default, two stages run concurrently. One `light` stage, which opens few pages or none, runs
-   * beside them, because browsers often wait. So does one `background` stage, at the lowest
-   * priority: it uses only virtual time. An `alone` stage runs when all others have ended.
+   * By default, two stages run concurrently, because a browser test keeps about one core busy. One
+   * `background` stage runs beside them at the lowest priority, so it must have no deadline in real
+   * time. An `alone` stage runs when all others have ended.
    */
-  readonly lane?: 'light' | 'background' | 'alone'
+  readonly lane?: 'background' | 'alone'
 }
 
 type Work = Omit<Stage, 'name' | 'tier'>
@@ -29,7 +29,6 @@ const sim = (...args: string[]): Work => ({ ...npm('sim', ...args), lane: 'backg
 const seeds = (profile: string, range: string): Work => sim('--profile', profile, '--seeds', range)
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
 const space = (...args: string[]): Work => npm('test:nemesis', '--workload', 'space', ...args)
-const light = (work: Work): Work => ({ ...work, lane: 'light' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
 /** `.ci/run` selects the headless shell for all other tests. This undoes that. */
 const inWholeBrowser = (work: Work): Work => ({ ...work, env: { TABKEEPER_CHROMIUM: undefined } })
@@ -67,28 +66,31 @@ const TEST: Readonly<Record<string, Work>> = {
 }
 
 const CI: Readonly<Record<string, Work>> = {
-  'unit-slow': light(vitest('--project', 'slow*')),
-  servers: light(vitest('--config', 'test/integration/servers/vitest.config.ts')),
+  // This stage uses every core, so the stages that run beside it open few pages or none.
+  'unit-slow': vitest('--project', 'slow*'),
+  servers: vitest('--config', 'test/integration/servers/vitest.config.ts'),
+  zookeeper: npm('test:zookeeper', 'zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
+  'package-commands': npm('test:package', 'commands'),
+  'package-bundlers': npm('test:package'),
+  'package-tutorial': npm('test:package', 'tutorial'),
+  'package-node': npm('test:package', 'node-device'),
   'browser-1': shard(1),
   'browser-4': shard(4),
   'browser-2': shard(2),
-  engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES),
   'browser-3': shard(3),
-  zookeeper: light(npm('test:zookeeper', 'zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes')),
-  'package-commands': light(npm('test:package', 'commands')),
-  'package-bundlers': light(npm('test:package')),
+  engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES),
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
   'nemesis-jobs-space': space('--only', 'one,three'),
   'nemesis-webkit': nemesis(1, '--workload', 'jobs', '--engine', 'webkit'),
   'nemesis-pgbouncer': nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process'),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
-  'package-tutorial': light(npm('test:package', 'tutorial')),
-  'package-node': light(npm('test:package', 'node-device')),
-  weigh: light(npm('weigh')),
+  weigh: npm('weigh'),
   devices: alone(inWholeBrowser(npm('test:devices', 'homes'))),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
   'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
+  mutants: sim('--mutations', '--mutation', MUTANT_SAMPLE.join(',')),
+  'sim-exhaustive': sim('--exhaustive'),
   'sim-witness': seeds('witness', '1-30'),
   'sim-journal': seeds('journal', '1-30'),
   'sim-zab': seeds('zab', '7-50'),
@@ -104,8 +106,6 @@ const CI: Readonly<Record<string, Work>> = {
   'sim-visits': seeds('visits', '1-10'),
   'sim-secret': seeds('secret', '1-10'),
   'sim-walk': seeds('walk', '201-4000'),
-  'sim-exhaustive': sim('--exhaustive'),
-  mutants: sim('--mutations', '--mutation', MUTANT_SAMPLE.join(',')),
 }
 
 const NIGHTLY: Readonly<Record<string, Work>> = {
