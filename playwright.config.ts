@@ -10,7 +10,8 @@ export default defineConfig({
   workers: 1,
   retries: 0,
   forbidOnly: true,
-  timeout: 60_000,
+  // This only ends a test that hangs. A wait whose length matters has its own limit.
+  timeout: 180_000,
   reporter: [['list'], ['json', { outputFile: `out/${name}.json` }]],
   use: { trace: 'off', screenshot: 'off', video: 'off' },
 })

@@ -4,7 +4,6 @@ import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
 test('the browser quits with all its voters; reopening one tab is enough to continue', { tag: '@story' }, async ({
   profile,
 }) => {
-  test.setTimeout(60_000)
   const pages = await profile.tabs(3)
   await Promise.all(pages.map((page) => open(page, 'orphans')))
   await settled(pages)
@@ -41,7 +40,6 @@ test('the browser quits with all its voters; reopening one tab is enough to cont
 test('tabs are closed and opened again one by one, each awaited: nothing waits for a tab that is not there', async ({
   tabs,
 }) => {
-  test.setTimeout(60_000)
   const pages = await tabs(3)
   await Promise.all(pages.map((page) => open(page, 'one-by-one')))
   await settled(pages)

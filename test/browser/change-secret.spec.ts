@@ -51,7 +51,6 @@ const isTold = (page: Page, remedy = 'new secret or a new link') =>
 
 for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
   test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, async ({ browsers, host }) => {
-    test.setTimeout(120_000)
     const server = await host(store)
     const signaling = [server.url]
     const [owner, thief, stranger, friend] = (await browsers(4)) as [Page, Page, Page, Page]
@@ -104,7 +103,6 @@ test('other pages are told, and a device keeps its files and tokens through two 
   host,
   servers,
 }) => {
-  test.setTimeout(120_000)
   const signaling = [(await host('leveldb')).url]
   const [owner, sibling] = (await tabs(2)) as [Page, Page]
   const [phone, client] = (await browsers(2)) as [Page, Page]
@@ -144,7 +142,6 @@ test('`open` with the new secret finishes a change after the page and the server
   tabs,
   host,
 }) => {
-  test.setTimeout(120_000)
   const server = await host('leveldb')
   const signaling = [server.url]
   let [page] = (await tabs(1)) as [Page]
@@ -180,7 +177,6 @@ test('of two concurrent changes the first counts, and a server without a disk re
   host,
   servers,
 }) => {
-  test.setTimeout(120_000)
   const signaling = [(await host('leveldb')).url]
   const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
   await create(ann, { signaling })
@@ -196,7 +192,6 @@ test('without space the old secret stays valid; with space the old log goes, and
   profile,
   host,
 }) => {
-  test.setTimeout(120_000)
   const signaling = [(await host('leveldb')).url]
   const [page] = (await profile.tabs(1)) as [Page]
   const session = await page.context().newCDPSession(page)
@@ -255,7 +250,6 @@ test("after a group's secret has changed, each of its pages has a way to continu
   browsers,
   host,
 }) => {
-  test.setTimeout(120_000)
   const signaling = [(await host('leveldb')).url]
   const [bob, sibling] = (await tabs(2)) as [Page, Page]
   const [ann, client] = (await browsers(2)) as [Page, Page]

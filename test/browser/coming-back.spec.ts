@@ -73,7 +73,6 @@ test('of two people, the one who closes the browser last can write alone when it
 test('two browsers close simultaneously: whoever returns alone can write, or is told which device to open', {
   tag: '@slow',
 }, async ({ browsers }) => {
-  test.setTimeout(120_000)
   for (const round of [0, 1, 2, 3]) {
     const ensemble = `in the same moment ${round}`
     const people = await together(await browsers(2), ensemble)
@@ -99,7 +98,6 @@ test('the broken-connection notice is resolved when a peer has left permanently'
   browsers,
   crash,
 }) => {
-  test.setTimeout(120_000)
   const [holder, heir] = await together(await browsers(2), 'a friend has left')
   await crash(heir.page)
   const notices = () => holder.page.evaluate(() => window.notices)

@@ -22,7 +22,6 @@ test('the photo converter: a folder, a second device and a volunteer, a reload, 
   browsers,
   complaints,
 }, info) => {
-  test.setTimeout(180_000)
   const [laptop, phone, volunteer] = (await browsers(3)) as [Page, Page, Page]
   const folder = info.outputPath('album')
   mkdirSync(join(folder, '2026'), { recursive: true })
@@ -92,7 +91,6 @@ test('the photo converter takes more photos during a job, lets a device leave, a
   applications,
   browsers,
 }) => {
-  test.setTimeout(180_000)
   const [laptop, phone] = (await browsers(2)) as [Page, Page]
   const turned = await Promise.all([1, 2, 3, 4, 5, 6, 7, 8].map((n) => photo(`${n}.jpg`, n)))
   await laptop.goto(`${applications}/examples/convert-photos/`)

@@ -10,7 +10,6 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   // The closing page has about 100 ms to pass its vote on, while six threads paint.
   tag: ['@story', '@alone'],
 }, async ({ browsers, openPage, server, complaints }) => {
-  test.setTimeout(120_000)
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, firstStart: true })
   const address = `ws://127.0.0.1:${signal.address.port}/`
   const first = await ready(await openPage(`/?samples=3&signal=${encodeURIComponent(address)}`))
@@ -59,7 +58,6 @@ test('a guest paints a share, and the measurement compares this device alone wit
   openPage,
   complaints,
 }) => {
-  test.setTimeout(120_000)
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, firstStart: true })
   const address = encodeURIComponent(`ws://127.0.0.1:${signal.address.port}/`)
   const host = await ready(await openPage(`/?samples=1&frames=0&auto=0&signal=${address}`))

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type {} from '../../demo/handle.ts'
+import { TILES } from '../../demo/mandelbrot.ts'
 import { checkAppearance } from './appearance.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
@@ -11,13 +12,13 @@ async function openDemo(openPage: (path: string) => Promise<Page>, path: string)
   return page
 }
 
-const complete = (page: Page) =>
-  expect.poll(async () => (await stateOf(page)).complete, { timeout: 60_000, intervals: [100] }).toBe(true)
+/** Waits for the whole picture. A failure shows how many tiles were done. */
+const complete = (page: Page) => expect.poll(() => doneOf(page), { timeout: 60_000, intervals: [100] }).toBe(TILES)
 
 test('opening the page is enough: a picture appears, others join, and all of it works by keyboard', {
-  tag: '@story',
+  // Three threads compute the picture, so its time depends on the idle cores.
+  tag: ['@story', '@alone'],
 }, async ({ openPage }) => {
-  test.setTimeout(90_000)
   const page = await openDemo(openPage, '/')
   await complete(page)
   await expect.poll(async () => (await stateOf(page)).members, { timeout: 20_000 }).toBe(3)
@@ -46,7 +47,6 @@ test('opening the page is enough: a picture appears, others join, and all of it 
 })
 
 test('a visitor who only watches sees no election, also after a reload @slow', async ({ context, openPage }) => {
-  test.setTimeout(120_000)
   const shown = new Set<string>()
   await context.exposeFunction('noteShown', (text: string) => void shown.add(text))
   await context.addInitScript(`new MutationObserver(() => {
@@ -66,7 +66,6 @@ test('a visitor who only watches sees no election, also after a reload @slow', a
 })
 
 test('the page is accessible on wide and narrow screens, light and dark @slow', async ({ openPage }, info) => {
-  test.setTimeout(120_000)
   const page = await openDemo(openPage, '/?samples=1')
   await expect.poll(() => stateOf(page), { timeout: 60_000 }).toMatchObject({ members: 3, complete: true })
   await checkAppearance(page, info)
@@ -75,7 +74,6 @@ test('the page is accessible on wide and narrow screens, light and dark @slow', 
 test('the leader is killed: the page shows which tab took over and when, and that no tile was lost @slow', async ({
   openPage,
 }) => {
-  test.setTimeout(180_000)
   const page = await openDemo(openPage, '/?samples=3')
   await expect.poll(async () => (await stateOf(page)).voters, { timeout: 30_000 }).toBe(3)
   await expect.poll(() => doneOf(page), { timeout: 30_000 }).toBeGreaterThan(5)
@@ -95,7 +93,6 @@ test('the leader is killed: the page shows which tab took over and when, and tha
 })
 
 test("a visitor's own picture is painted by the tabs @slow", async ({ openPage }) => {
-  test.setTimeout(90_000)
   const page = await openDemo(openPage, '/?samples=1&frames=1')
   await complete(page)
   const before = await stateOf(page)

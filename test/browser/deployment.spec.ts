@@ -71,7 +71,6 @@ test('idle pages use every feature after their scripts were removed from the sit
   servers,
   complaints,
 }) => {
-  test.setTimeout(120_000)
   const server = await SignalServer.start({ listen: HERE, keep: servers.folder, firstStart: true })
   try {
     const options = {

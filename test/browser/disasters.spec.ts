@@ -32,7 +32,6 @@ const lastAcked = ({ page }: Puppet) => page.evaluate(() => window.writes.at(-1)
 test.describe('severe failures in one browser', () => {
   let puppets: Puppets
   test.beforeEach(async ({ server }) => {
-    test.setTimeout(150_000)
     puppets = new Puppets(server.origin)
     await puppets.start()
   })

@@ -4,7 +4,6 @@ import { run } from './examples.ts'
 import { expect, test } from './fixtures.ts'
 
 test('every example in a docstring runs to its end, each in a new ensemble', async ({ tabs }) => {
-  test.setTimeout(120_000)
   const [page] = await tabs(1)
   if (page === undefined) throw new Error('no page')
   const examples = docstringExamples()

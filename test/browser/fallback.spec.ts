@@ -31,7 +31,6 @@ const test = base.extend<{ readonly atEnd: (end: () => unknown) => void }>({
     for (const end of ends) await end()
   },
 })
-test.describe.configure({ timeout: 150_000 })
 
 /** Creates an ensemble, and resolves with an invitation to it. */
 const invite = (owner: Page, role: Role, url: string): Promise<string> =>

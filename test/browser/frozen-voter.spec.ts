@@ -4,7 +4,6 @@ import { inspectPuppet, NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from '
 test('a voter is frozen for long: another replica gets its vote, and the next death does no harm @slow', async ({
   server,
 }) => {
-  test.setTimeout(180_000)
   const puppets = new Puppets(server.origin)
   await puppets.start()
   try {

@@ -14,7 +14,6 @@ function collectDuringOpens(): void {
 }
 
 test('files are stored and read although garbage is collected while they are opened', async ({ server }, info) => {
-  test.setTimeout(150_000)
   const { executablePath, env } = await findChromium()
   const context = await chromium.launchPersistentContext(info.outputPath('profile'), {
     executablePath,

@@ -14,7 +14,6 @@ const HERE = { host: '127.0.0.1', port: 0 }
 const [example = ''] = blocksOf('test/browser/gateway-clients.spec.ts', 'docs/guides/thin-clients.md', 1)
 
 test('the link for a client leads to a gateway, which serves it when no member is open', async ({ tabs }) => {
-  test.setTimeout(120_000)
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-clients-'))
   const signal = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })
   const url = `ws://127.0.0.1:${signal.address.port}`

@@ -15,7 +15,6 @@ const HERE = { host: '127.0.0.1', port: 0 }
 test('a gateway is a member among pages, serves their tree over TCP, and keeps it when the last page is closed', {
   tag: '@story',
 }, async ({ tabs }) => {
-  test.setTimeout(120_000)
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))
   const signal = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })
   const url = `ws://127.0.0.1:${signal.address.port}`
@@ -74,7 +73,6 @@ test('a gateway is a member among pages, serves their tree over TCP, and keeps i
 test('a gateway without WebRTC is linked to pages through the signaling server, and keeps everything', async ({
   browsers,
 }) => {
-  test.setTimeout(120_000)
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))
   const signal = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })
   const url = `ws://127.0.0.1:${signal.address.port}`
@@ -113,7 +111,6 @@ test('a gateway without WebRTC is linked to pages through the signaling server, 
 })
 
 test('tasks are dispatched while a gateway leads', async ({ tabs }) => {
-  test.setTimeout(120_000)
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))
   const signal = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })
   const url = `ws://127.0.0.1:${signal.address.port}`

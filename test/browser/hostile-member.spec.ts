@@ -93,7 +93,6 @@ const GARBAGE: Readonly<Record<string, readonly number[]>> = {
 }
 
 test('a member sends garbage: each peer closes that link, counts it, and continues', async ({ tabs }) => {
-  test.setTimeout(150_000)
   const here = await ensemble(tabs, 'bytes')
   let times = 0
   for (const [what, frame] of Object.entries(GARBAGE))
@@ -119,7 +118,6 @@ test('a member sends garbage: each peer closes that link, counts it, and continu
 test('a member that lies is not followed, deposes no leader, speaks for no other member, and is counted', async ({
   tabs,
 }) => {
-  test.setTimeout(150_000)
   const here = await ensemble(tabs, 'lies')
   await test.step('orders of epochs that are over, or never were', () => staleOrders(here))
   await test.step('votes for itself of the last epoch, and a promise of it', () => forgedVotes(here))

@@ -70,7 +70,6 @@ const TWENTY = Array.from({ length: 20 }, (_, n) => String(10 + n))
 test('the whole browser ends while acknowledged writes are in journals only: one tab reopened has them all', async ({
   profile,
 }) => {
-  test.setTimeout(90_000)
   const pages = await journaled(profile, 'journal')
   await writeTwenty(pages[1] as Page)
   await profile.restart()
@@ -81,7 +80,6 @@ test('the whole browser ends while acknowledged writes are in journals only: one
 })
 
 test('the writes in the journal of the only tab of 0.5 open in the current build', async ({ profile }) => {
-  test.setTimeout(90_000)
   const [old] = (await journaled(profile, 'journal', 1, '0.5')) as [Page]
   await writeTwenty(old)
   await profile.restart()
@@ -98,7 +96,6 @@ for (const [build, path] of [
   test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
     profile,
   }) => {
-    test.setTimeout(90_000)
     const pages = await journaled(profile, 'journal')
     const last = await pages[1]?.evaluate(async () => {
       // Two moves happen meanwhile. The values have many lengths, so new records end amid old ones.
@@ -118,7 +115,6 @@ for (const [build, path] of [
 test('a page of the first release leaves logs with journals as they are, and nothing is lost @slow', async ({
   profile,
 }) => {
-  test.setTimeout(90_000)
   const pages = await journaled(profile, 'journal')
   const identities = await Promise.all(
     pages.map((page) => page.evaluate(async () => (await window.keeper.inspect()).ensembleId)),
@@ -158,7 +154,6 @@ test('a page of the first release leaves logs with journals as they are, and not
 test('one tab raises the format of a log of 0.4 and uses its journal, and a tab of 0.4 works beside it and after it', async ({
   profile,
 }) => {
-  test.setTimeout(90_000)
   const openOld = async (): Promise<Page> => {
     const [page] = (await profile.tabs(1)) as [Page]
     await open(await loadRelease(page, '0.4'), 'journal')
@@ -198,7 +193,6 @@ for (const count of [1, 3]) {
   test(`a page opens after the application has deleted the journals of ${count} tabs${count > 1 ? ' @slow' : ''}`, async ({
     profile,
   }) => {
-    test.setTimeout(120_000)
     const [writer] = (await journaled(profile, 'emptied', count)) as [Page]
     await expect.poll(async () => Math.max(...(await journals(writer))), { timeout: 15_000 }).toBe(EMPTY_BYTES)
     await profile.restart()

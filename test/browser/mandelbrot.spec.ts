@@ -23,7 +23,6 @@ test('a worker tab crashes after 10 tiles, the leader after 30: the image is com
   openPage,
   crash,
 }) => {
-  test.setTimeout(120_000)
   const openTab = async () => {
     const page = await openPage('/?frames=0&auto=0&samples=2')
     await page.waitForFunction(() => 'tabkeeperDemo' in globalThis, undefined, { polling: 50 })

@@ -38,7 +38,6 @@ for (const release of COMPATIBLE_RELEASES) {
   const tag = RECENT_RELEASES.includes(release) ? [] : ['@slow']
 
   test(`tabs of ${release} and of this one do each other’s tasks, whichever leads`, async ({ openPage, tabs }) => {
-    test.setTimeout(120_000)
     const openPrevious = (): Promise<Page> => previousPage(openPage(path))
     const first = await openPrevious()
     await work(first, 'before')
@@ -71,7 +70,6 @@ for (const release of COMPATIBLE_RELEASES) {
     openPage,
     tabs,
   }) => {
-    test.setTimeout(120_000)
     const [today] = (await tabs(1)) as [Page]
     await open(today, 'mixed')
     await work(today, 'now')
@@ -118,7 +116,6 @@ for (const release of COMPATIBLE_RELEASES) {
     tabs,
     crash,
   }) => {
-    test.setTimeout(120_000)
     const [leader, writer] = (await tabs(2)) as [Page, Page]
     await open(leader, 'mixed')
     const old = await previousPage(openPage(path))

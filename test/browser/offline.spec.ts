@@ -8,7 +8,6 @@ const [OPEN, FORWARD] = blocksOf('test/browser/offline.spec.ts', 'docs/guides/of
 
 let server: LogServer
 test.beforeEach(async () => {
-  test.setTimeout(150_000)
   server = new LogServer()
   await server.start('--first-start')
 })

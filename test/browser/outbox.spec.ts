@@ -43,7 +43,6 @@ test('the outbox example shows what waits, accessibly at both widths, and then s
   applications,
   complaints,
 }, info) => {
-  test.slow()
   const page = await openPage(`${applications}/examples/outbox/`)
   const click = (name: string) => page.getByRole('button', { name, exact: true }).click()
   const save = async (doc: string, text: string): Promise<void> => {

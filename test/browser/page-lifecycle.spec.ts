@@ -96,7 +96,6 @@ test.beforeEach(async ({ server }, { tags }) => {
 test.afterEach(() => puppets.end())
 
 test('hidden and throttled for minutes: sessions and voters stay, a newcomer joins @slow @whole-browser', async () => {
-  test.setTimeout(180_000)
   const [lone] = (await voters(puppets, 'lone', 1)) as [Puppet]
   const tabs = await voters(puppets, 'hidden', 3, undefined, {})
   await puppets.open()
@@ -165,7 +164,6 @@ test('the leader is hidden for long: a voter whose page is visible leads, once, 
 })
 
 test('a leader frozen for a minute returns as the same replica, and its page gets a new session @slow', async () => {
-  test.setTimeout(180_000)
   const tabs = await voters(puppets, 'minute', 3)
   const leader = await leaderOf(tabs)
   const [other] = tabs.filter((tab) => tab !== leader) as [Puppet]
@@ -188,7 +186,6 @@ test('a leader frozen for a minute returns as the same replica, and its page get
 })
 
 test("the leader's renderer is stopped and continued, as by a machine that sleeps: it follows, and nothing acknowledged is lost", async () => {
-  test.setTimeout(120_000)
   const tabs = await voters(puppets, 'stopped', 3)
   const leader = await leaderOf(tabs)
   const [other] = tabs.filter((tab) => tab !== leader) as [Puppet]
@@ -390,7 +387,6 @@ test('a duplicated tab, and one that a page opened, are replicas of their own', 
 })
 
 test('pages reload during five elections: all reconnect, and no acknowledged write is lost @slow', async () => {
-  test.setTimeout(120_000)
   const tabs = await voters(puppets, 'reload', 3)
   for (let round = 0; round < 5; round++) {
     const leader = await leaderOf(tabs)

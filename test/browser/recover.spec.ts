@@ -47,7 +47,6 @@ test('two of three voters are gone: the third creates a new ensemble; returning 
   crash,
   complaints,
 }) => {
-  test.setTimeout(120_000)
   const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://${HOST}:${server.address.port}/`]
   const [a, b, c] = (await browsers(3)) as [Page, Page, Page]
@@ -123,7 +122,6 @@ test('all voters are gone and one returns: it cannot open a keeper without a quo
   crash,
   complaints,
 }) => {
-  test.setTimeout(120_000)
   const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://${HOST}:${server.address.port}/`]
   const [a, b, c] = (await browsers(3)) as [Page, Page, Page]

@@ -120,7 +120,6 @@ for (const release of RECENT_RELEASES) {
     browsers,
     servers,
   }) => {
-    test.setTimeout(120_000)
     const turns: readonly (readonly [server: Release | 'today', page: Release | 'today'])[] = [
       [release, release],
       [release, 'today'],

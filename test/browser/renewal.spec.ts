@@ -52,7 +52,6 @@ const say = ({ page }: Puppet, value: string) =>
   }, value)
 
 test('a page that slept past its session timeout refreshes its data, rejoins its group and resumes work', async () => {
-  test.setTimeout(90_000)
   const [steady, second, sleeper] = [await puppets.open(), await puppets.open(), await puppets.open()]
   for (const tab of [steady, second, sleeper]) await openKeeper(tab, 'sleeps', 10_000, NO_GIVING_WAY)
   await steady.page.evaluate(() => window.keeper.create('/doc'))
@@ -88,7 +87,6 @@ test('a page that slept past its session timeout refreshes its data, rejoins its
 })
 
 test('a program that opens another keeper after a loss, and leaves the old one open, has one member and one worker @slow', async () => {
-  test.setTimeout(90_000)
   const [steady, second, sleeper] = [await puppets.open(), await puppets.open(), await puppets.open()]
   for (const tab of [steady, second]) await openKeeper(tab, 'reopens', 10_000, NO_GIVING_WAY)
   await sleeper.page.evaluate(async () => {

@@ -89,7 +89,6 @@ const notices = (page: Page) => page.evaluate(() => window.notices.join('\n'))
 test('a gateway is restored, one browser writes, and the other one, which had seen more, joins without mixing @slow', async ({
   browsers,
 }) => {
-  test.setTimeout(180_000)
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   const gateway = await restorable()
   try {
@@ -139,7 +138,6 @@ test('a gateway is restored, one browser writes, and the other one, which had se
 })
 
 test('a restored gateway recovers its lost data from the page that stayed open', async ({ browsers }) => {
-  test.setTimeout(120_000)
   const [ann] = (await browsers(1)) as [Page]
   const gateway = await restorable()
   try {

@@ -43,7 +43,6 @@ const write = (page: Page): Promise<void> =>
 test('a new device opens alone over a round trip of 1.8 s, and gets no false notices meanwhile', {
   tag: '@slow',
 }, async ({ browsers, servers }) => {
-  test.setTimeout(120_000)
   const [fast, slow] = await startServer(servers)
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   await found(ann, fast)

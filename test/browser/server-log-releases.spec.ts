@@ -60,7 +60,6 @@ test('a page of 0.3 reads, extends, votes with and compacts a log that today’s
   browsers,
   servers,
 }) => {
-  test.setTimeout(120_000)
   const { options, bytes } = await startServer(servers, 'today', '--first-start')
   const [today, old, third] = (await browsers(3)) as [Page, Page, Page]
   await found(today, options)
@@ -82,7 +81,6 @@ test('today’s pages vote with a server of 0.3 and compact its log, and today�
   browsers,
   servers,
 }) => {
-  test.setTimeout(120_000)
   const old = await startServer(servers, '0.3', '--first-start')
   const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
   await found(ann, old.options)

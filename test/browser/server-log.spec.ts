@@ -118,7 +118,6 @@ test('two browsers that take turns read what the other one has saved, also after
   crash,
   complaints,
 }) => {
-  test.setTimeout(120_000)
   let [ann, bob] = (await browsers(2)) as [Page, Page]
   await open(ann, 'notes', { ...shared(), keepVote: true })
   await ann.evaluate(() => window.keeper.create('/notes').then(() => undefined))

@@ -142,7 +142,6 @@ test('two people who are never online together take turns, and each has all that
 test('one device is unaffected by a server outage; two resume writing within seconds when it is back', {
   tag: '@slow',
 }, async () => {
-  test.setTimeout(180_000)
   const acknowledged = new Map<string, number>()
   await browsers[0].start()
   let ann = await browsers[0].open()

@@ -121,7 +121,6 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
   browsers,
   crash,
 }) => {
-  test.setTimeout(120_000)
   await start({ keep: keep(), firstStart: true })
   const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
   for (const page of [ann, bob]) await open(page, 'filled', { ...shared(), keepVote: true })
@@ -166,7 +165,6 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
 test('a device whose server has the vote is offline: it reads, and its own tabs wait for writes and locks', async ({
   browsers,
 }) => {
-  test.setTimeout(120_000)
   await start({ keep: keep(), firstStart: true })
   const [ann] = (await browsers(1)) as [Page]
   await open(ann, 'offline', shared())
@@ -198,7 +196,6 @@ test('a device whose server has the vote is offline: it reads, and its own tabs 
 test("a voting server's folder is lost: all devices report it and can read, and one recovers the ensemble", async ({
   browsers,
 }) => {
-  test.setTimeout(120_000)
   await start({ keep: keep(), firstStart: true })
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   for (const page of [ann, bob]) await open(page, 'lost', shared())
@@ -232,7 +229,6 @@ test('one of three devices is away and another closes only its voting tab: all w
   browsers,
   crash,
 }) => {
-  test.setTimeout(120_000)
   await start()
   const pages = (await browsers(3)) as [Page, Page, Page]
   for (const page of pages) await open(page, 'third', shared())
@@ -271,7 +267,6 @@ for (const keeps of [false, true]) {
     browsers,
     crash,
   }) => {
-    test.setTimeout(120_000)
     await begin()
     const pages = (await browsers(2)) as [Page, Page]
     for (const page of pages) await open(page, 'house', shared())
@@ -296,7 +291,6 @@ for (const keeps of [false, true]) {
   test(`${where}a gateway has the only vote, and stops: the device reads, and writes when it is back`, async ({
     browsers,
   }) => {
-    test.setTimeout(120_000)
     await begin()
     const [page] = (await browsers(1)) as [Page]
     await open(page, 'house', shared())
@@ -321,7 +315,6 @@ for (const keeps of [false, true]) {
 }
 
 test('a full server returns the vote to a device, both keep writing, and nothing is lost', async ({ browsers }) => {
-  test.setTimeout(120_000)
   await start({ keep: keep(), firstStart: true, keepBytesPerEnsemble: 400_000 })
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   for (const page of [ann, bob]) await open(page, 'full', shared())

@@ -69,7 +69,6 @@ function blindWorkers(): void {
 }
 
 test('full disk: a majority stops and reports it, loses no acked write, and resumes with space', async () => {
-  test.setTimeout(150_000)
   const tabs = await voters(puppets, 'full', 3, blindWorkers)
   const [writer] = tabs as [Puppet, Puppet, Puppet]
   await create(writer, '/w')
@@ -165,7 +164,6 @@ test('a voter whose database is deleted stops, reports it and rejoins as a new r
 })
 
 test('a browser restored from a backup detects it, and does not vote until it has caught up', async ({ server }) => {
-  test.setTimeout(180_000)
   const secret = 'correct horse battery staple'
   const signal = await SignalServer.start({ listen: { host: HOST, port: 0 } })
   const options = { secret, signaling: [`ws://${HOST}:${signal.address.port}/`] }

@@ -16,7 +16,6 @@ const printed = (page: Page) => page.evaluate(() => window.printed)
 test('the examples of the talking guide work between three browsers, of which one closes and one crashes', {
   tag: '@story',
 }, async ({ browsers, crash, complaints }) => {
-  test.setTimeout(180_000)
   const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://127.0.0.1:${server.address.port}/`]
   const [a, b, c] = (await browsers(3)) as [Page, Page, Page]

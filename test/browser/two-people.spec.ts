@@ -160,7 +160,6 @@ test('a link without signaling reports in another browser that it works only in 
 test("navigating between pages of the site stalls neither the friend's writes nor the user's own", {
   tag: ['@alone', '@slow'],
 }, async ({ browsers }) => {
-  test.setTimeout(120_000)
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   await open(ann, 'shop', shared())
   await open(bob, 'shop', shared())
