@@ -72,7 +72,6 @@ const CI: Readonly<Record<string, Work>> = {
   zookeeper: npm('test:zookeeper', 'zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
   'package-commands': npm('test:package', 'commands'),
   'package-bundlers': npm('test:package'),
-  'package-tutorial': npm('test:package', 'tutorial'),
   'package-node': npm('test:package', 'node-device'),
   'browser-1': shard(1),
   'browser-4': shard(4),

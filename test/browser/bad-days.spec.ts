@@ -111,7 +111,7 @@ test('a page whose browser cannot transfer channels relays them', async ({ tabs 
   }
 })
 
-test('a page makes more connections over its lifetime than Chromium allows concurrently', async ({ tabs }) => {
+test('a page makes more connections over its lifetime than Chromium allows concurrently @slow', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   const made = await page.evaluate(async () => {
     const load = (path: string) => import(/* @vite-ignore */ path)
@@ -158,7 +158,7 @@ test('the page is told that its worker cannot start', async ({ tabs, complaints 
   complaints.splice(0)
 })
 
-test('a slow worker script delays open, and the page is told what it waits for', async ({ tabs }) => {
+test('a slow worker script delays open, and the page is told what it waits for @slow', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   let delayed = 0
   await page.context().route(/replica.*\.js$/, async (route) => {

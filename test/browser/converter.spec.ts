@@ -17,7 +17,7 @@ async function drop(page: Page, folder: string): Promise<void> {
     await session.send('Input.dispatchDragEvent', { type, x: x + 5, y: y + 5, data })
 }
 
-test('the photo converter: a folder, a second device and a volunteer, a reload, and taking access away', async ({
+test('the photo converter: a folder, a second device and a volunteer, a reload, and taking access away @slow', async ({
   applications,
   browsers,
   complaints,

@@ -3,7 +3,7 @@ import { docstringExamples } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, test } from './fixtures.ts'
 
-test('every example in a docstring runs to its end, each in a new ensemble', async ({ tabs }) => {
+test('every example in a docstring runs to its end, each in a new ensemble @slow', async ({ tabs }) => {
   const [page] = await tabs(1)
   if (page === undefined) throw new Error('no page')
   const examples = docstringExamples()

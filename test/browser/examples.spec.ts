@@ -126,7 +126,7 @@ test('who-is-here: each tab is on the list with its name, until it closes', asyn
   await expect(a.locator('li')).toHaveText(['Ann <3 (you)'])
 })
 
-test('`npx vite examples` serves them from the sources', async ({ openPage }) => {
+test('`npx vite examples` serves them from the sources @slow', async ({ openPage }) => {
   const server = await createServer({
     root: fileURLToPath(new URL('../../examples', import.meta.url)),
     logLevel: 'error',

@@ -103,9 +103,15 @@ async function expectAllToWork(owner: Page, visitor: Page): Promise<void> {
   for (const page of [owner, visitor]) expect(await page.evaluate(lostSessions)).toEqual([])
 }
 
+/** CI tries each quick fault at one side, and the nightly run tries the remaining combinations. */
+function tagOf(fault: string, side: string): string {
+  const sideInCi = Object.keys(FAULTS).indexOf(fault) % 2 === 0 ? 'dials' : 'is dialed'
+  return fault === 'hangs' || side !== sideInCi ? ' @slow' : ''
+}
+
 for (const side of ['dials', 'is dialed']) {
   for (const [fault, breakWebRtc] of Object.entries(FAULTS))
-    test(`a member, a client and a guest work if WebRTC ${fault} at the side that ${side}${fault === 'hangs' ? ' @slow' : ''}`, async ({
+    test(`a member, a client and a guest work if WebRTC ${fault} at the side that ${side}${tagOf(fault, side)}`, async ({
       atEnd,
       browsers,
       servers,
@@ -150,7 +156,7 @@ test('without WebRTC and without a relay, each role learns both causes', async (
   expect(await noticesOf(visitor, /TURN|firewall/)).toEqual([])
 })
 
-test('each relayed role reports a silent STUN server and a wrong TURN secret once', async ({
+test('each relayed role reports a silent STUN server and a wrong TURN secret once @slow', async ({
   atEnd,
   browsers,
   servers,

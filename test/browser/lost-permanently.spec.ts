@@ -195,7 +195,7 @@ test.describe('pages of different browsers', () => {
     for (const page of [member, stranger, slow]) await page.close()
   })
 
-  test('the others report no failure when a page is closed', async ({ browsers }) => {
+  test('the others report no failure when a page is closed @slow', async ({ browsers }) => {
     const pages = (await browsers(4)) as [Page, Page, Page, Page]
     for (const page of pages) await open(page, 'parting', { signaling: signaling(), secret: 'x' })
     await settled(pages, 3)

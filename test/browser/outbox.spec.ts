@@ -38,7 +38,7 @@ test('the program of the outbox guide repeats a change with its key, and keeps t
   expect(complaints.splice(0).filter((line) => !/429|401/.test(line))).toEqual([])
 })
 
-test('the outbox example shows what waits, accessibly at both widths, and then sends it', async ({
+test('the outbox example shows what waits, accessibly at both widths, and then sends it @slow', async ({
   openPage,
   applications,
   complaints,

@@ -8,9 +8,9 @@ import { cases } from '../../fixtures/fast-check.ts'
 // The tasks of a batch share their signals, and Node would warn of each.
 setMaxListeners(0)
 
-const DEVICES_MAX = cases({ ci: 8, nightly: Number.POSITIVE_INFINITY })
+const TASKS_MAX = cases({ ci: 800, nightly: Number.POSITIVE_INFINITY })
 
-for (const job of VIRTUAL_JOBS.filter(({ devices }) => devices <= DEVICES_MAX)) {
+for (const job of VIRTUAL_JOBS.filter(({ tasks }) => tasks <= TASKS_MAX)) {
   test(`${titleOf(job)}: the efficiency is at least ${job.floor}`, { timeout: 600_000 }, async () => {
     const { ideal, took } = await runVirtualJob(job)
     expect(ideal / took).toBeGreaterThanOrEqual(job.floor)
