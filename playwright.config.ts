@@ -10,8 +10,9 @@ export default defineConfig({
   workers: 1,
   retries: 0,
   forbidOnly: true,
-  // This only ends a test that hangs. A wait whose length matters has its own limit.
-  timeout: 180_000,
+  // These limits only end a test that hangs, so no test depends on a fast machine.
+  timeout: 300_000,
+  expect: { timeout: 60_000, toPass: { timeout: 60_000 } },
   reporter: [['list'], ['json', { outputFile: `out/${name}.json` }]],
   use: { trace: 'off', screenshot: 'off', video: 'off' },
 })

@@ -27,8 +27,8 @@ test('the browser quits with all its voters; reopening one tab is enough to cont
   // decides alone.
   const own = (await inspect(alone)).replica
   expect(before.map(({ replica }) => replica)).toContain(own)
-  await expect.poll(async () => (await inspect(alone)).voters, { timeout: 15_000 }).toEqual([own])
-  await expect.poll(() => alone.evaluate(() => window.keeper.exists('/mortal')), { timeout: 30_000 }).toBeNull()
+  await expect.poll(async () => (await inspect(alone)).voters).toEqual([own])
+  await expect.poll(() => alone.evaluate(() => window.keeper.exists('/mortal'))).toBeNull()
 
   // New tabs join and get votes as usual.
   const more = [alone, ...(await profile.tabs(2))]

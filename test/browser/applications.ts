@@ -2,7 +2,7 @@ import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { build, type InlineConfig, type Plugin, preview } from 'vite'
 import { blocksOf } from '../fixtures/documents.ts'
-import { test as base, expect as hasty } from './fixtures.ts'
+import { test as base } from './fixtures.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const EXAMPLES = [
@@ -15,9 +15,6 @@ const EXAMPLES = [
   'who-is-here',
   'shared-text',
 ]
-
-/** A longer time for pages that first have to connect, also on a busy machine. */
-export const expect = hasty.configure({ timeout: 30_000 })
 
 /**
  * `virtual:react-guide` has the examples of the React guide that are marked to run, in their order.

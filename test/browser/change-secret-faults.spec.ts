@@ -84,7 +84,6 @@ for (const [fault, expected] of Object.entries(TOLD))
   test(`after ${fault} at each step of changeSecret, a message names a secret that opens @slow`, async ({
     browsers,
   }) => {
-    test.setTimeout(240_000)
     const server = HOSTS.leveldb()
     await server.start('--first-start')
     try {

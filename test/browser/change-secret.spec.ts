@@ -29,7 +29,7 @@ async function create(page: Page, options: Partial<KeeperOpenOptions>): Promise<
       const { voters, replica, joint } = await window.keeper.inspect()
       return joint || voters.includes(replica)
     })
-  await expect.poll(votesHere, { timeout: 20_000 }).toBe(false)
+  await expect.poll(votesHere).toBe(false)
   return link
 }
 
@@ -216,7 +216,7 @@ test('without space the old secret stays valid; with space the old log goes, and
   await expect(open(page, 'notes', { signaling, secret: NEW })).rejects.toThrow(/4 MB.*old secret is still valid/)
   // One megabyte is less than the log's reserve, so the old keeper writes once it has found more.
   await leaveFree(8_000_000)
-  await expect(() => page.evaluate(() => window.keeper.create('/later'))).toPass({ timeout: 20_000 })
+  await expect(() => page.evaluate(() => window.keeper.create('/later'))).toPass()
   await page.evaluate(() => window.keeper.close())
 
   // The amount that the message names is enough.

@@ -90,9 +90,9 @@ test('thirty tabs in three browsers, five with a moving cursor: writes continue,
     await writer.page.evaluate(() => window.keeper.create('/written').then(() => undefined))
     for (const tab of tabs) await watchCursors(tab)
     // Until all pages know each other, their greetings would slow the first writes down.
-    for (const tab of tabs) await expect.poll(async () => (await seenBy(tab)).pages, { timeout: 60_000 }).toBe(TABS)
+    for (const tab of tabs) await expect.poll(async () => (await seenBy(tab)).pages).toBe(TABS)
     const voters = async () => (await inspectPuppet(writer)).voters.length
-    await expect.poll(voters, { timeout: 60_000 }).toBe(VOTERS)
+    await expect.poll(voters).toBe(VOTERS)
 
     const ruledBy = () =>
       writer.page.evaluate(async () => {

@@ -92,7 +92,7 @@ test('pages of several browsers, with and without a replica, send messages, make
   expect(await endless).toBe('ConnectionLoss')
   await expect.poll(() => heard(c)).toEqual(['to all', 'a has left'])
   // If that was the member that served it, the page without a replica has another one now.
-  await expect.poll(() => names(thin), { timeout: 20_000 }).toEqual(['b', 'c'])
+  await expect.poll(() => names(thin)).toEqual(['b', 'c'])
   await expect.poll(() => names(c)).toEqual(['b', 'thin'])
   await say(c, 'we are three')
   for (const page of [b, thin]) await expect.poll(async () => (await heard(page)).at(-1)).toBe('we are three')

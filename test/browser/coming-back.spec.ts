@@ -34,7 +34,7 @@ async function together(pages: readonly Page[], ensemble: string): Promise<reado
   for (const person of people) await openAt(person, ensemble)
   const devices = (page: Page) =>
     page.evaluate(async () => Object.values((await window.keeper.inspect()).devices ?? {}).length)
-  for (const page of pages) await expect.poll(() => devices(page), { timeout: 10_000 }).toBe(2)
+  for (const page of pages) await expect.poll(() => devices(page)).toBe(2)
   return (await settled(pages, 1)) === 0 ? people : [people[1], people[0]]
 }
 
@@ -83,7 +83,7 @@ test('two browsers close simultaneously: whoever returns alone can write, or is 
     const began = performance.now()
     const served = openAt(alone, ensemble).then(() => 'served')
     const said = await expect
-      .poll(() => Promise.race([served, alone.page.evaluate(() => window.notices.at(-1))]), { timeout: 10_000 })
+      .poll(() => Promise.race([served, alone.page.evaluate(() => window.notices.at(-1))]))
       .toMatch(new RegExp(`^served$|^NoQuorum: .*the page on ${stays.device}`))
       .then(() => performance.now() - began)
     expect(said).toBeLessThan(8000)

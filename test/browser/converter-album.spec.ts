@@ -4,10 +4,10 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import sharp from 'sharp'
 import { withPeakMemory } from '../../bench/browser-memory.ts'
-import { expect, test } from './applications.ts'
+import { test } from './applications.ts'
 import { launchChromium } from './chromium.ts'
 import { downloadStreamed, linkFrom } from './converter.ts'
-import type { Page } from './fixtures.ts'
+import { expect, type Page } from './fixtures.ts'
 
 const patient = expect.configure({ timeout: 600_000 })
 

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import sharp from 'sharp'
 import { drawPhotos } from '../fixtures/photos.ts'
 import { checkAppearance } from './appearance.ts'
-import { expect, test } from './applications.ts'
+import { test } from './applications.ts'
 import { downloadStreamed, downloadWhole, linkFrom, press } from './converter.ts'
-import type { Page } from './fixtures.ts'
+import { expect, type Page } from './fixtures.ts'
 
 /** Drops a folder as the operating system does. */
 async function drop(page: Page, folder: string): Promise<void> {
@@ -28,7 +28,7 @@ test('the photo converter: a folder, a second device and a volunteer, a reload, 
   for (const { name, buffer } of await drawPhotos(laptop, 8)) writeFileSync(join(folder, '2026', name), buffer)
   for (const name of ['broken.jpg', 'notes.txt']) writeFileSync(join(folder, name), 'no photo')
   const showsAll = async (page: Page): Promise<void> => {
-    await expect(page.getByRole('status')).toContainText('8 of 9 photos converted, 1 failed', { timeout: 60_000 })
+    await expect(page.getByRole('status')).toContainText('8 of 9 photos converted, 1 failed')
     await page.evaluate(() => scrollTo(0, 0))
     await expect(page.locator('#results img')).toHaveCount(8)
     await expect(page.locator('#results img').first()).toHaveJSProperty('naturalWidth', 320)
@@ -124,7 +124,6 @@ test('the photo converter resumes interrupted adding, and cancels a download @sl
   applications,
   openPage,
 }, info) => {
-  test.setTimeout(240_000)
   const one = await photo('')
   // Bytes after the end of a JPEG are ignored, and make storing it take a while.
   const buffer = Buffer.concat([one.buffer, Buffer.alloc(300_000)])

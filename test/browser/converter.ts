@@ -1,10 +1,9 @@
 // Operates the photo converter as a user does.
 import { readFileSync } from 'node:fs'
-import { expect } from './applications.ts'
-import type { Page } from './fixtures.ts'
+import { expect, type Page } from './fixtures.ts'
 
 export const press = (page: Page, name: string): Promise<void> =>
-  page.getByRole('button', { name, exact: true }).click({ timeout: 30_000 })
+  page.getByRole('button', { name, exact: true }).click()
 
 export async function linkFrom(page: Page, button: string, pattern: RegExp): Promise<string> {
   await press(page, button)

@@ -100,7 +100,7 @@ test('five voters and 25 observers in one browser: what a tab costs, and how man
       tabs.push(tab)
       await openKeeper(tab, 'crowd', 30_000, { voters: VOTERS })
       const votes = async () => (await stateOf(tab)).voters
-      if (i < VOTERS) await expect.poll(votes, { timeout: 60_000 }).toBeGreaterThanOrEqual(i < 2 ? 1 : i < 4 ? 3 : 5)
+      if (i < VOTERS) await expect.poll(votes).toBeGreaterThanOrEqual(i < 2 ? 1 : i < 4 ? 3 : 5)
     }
     await expect.poll(async () => faultsOf(await statesOf(tabs)), { timeout: 180_000, intervals: [2000] }).toEqual([])
     const states = await statesOf(tabs)

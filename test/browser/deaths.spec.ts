@@ -4,7 +4,6 @@ import { byRole, type Death, deaths, dies, HEADING, ROLES, row, SESSION_TIMEOUT 
 import { NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
 
 test('measures failover after deaths in one browser @slow', async ({ server }) => {
-  test.setTimeout(300_000)
   const puppets = new Puppets(server.origin)
   await puppets.start()
   const rows: string[] = []
@@ -36,7 +35,6 @@ test('measures failover after deaths in one browser @slow', async ({ server }) =
 })
 
 test('measures the median time to the next acknowledged write over seven leader crashes @slow', async ({ server }) => {
-  test.setTimeout(200_000)
   const puppets = new Puppets(server.origin)
   await puppets.start()
   const crash = deaths.find(({ name }) => name === 'crashed')

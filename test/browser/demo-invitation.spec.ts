@@ -22,28 +22,28 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   await second.goto(link)
   await ready(second)
   // The dialog closes when the second browser has joined.
-  await expect(first.locator('#invite-dialog')).toBeHidden({ timeout: 30_000 })
-  await expect.poll(async () => (await stateOf(second)).name, { timeout: 30_000 }).not.toBeNull()
+  await expect(first.locator('#invite-dialog')).toBeHidden()
+  await expect.poll(async () => (await stateOf(second)).name).not.toBeNull()
   const { name } = await stateOf(second)
 
   // A new picture leaves enough work for both.
   const runOf = async (page: Page) => (await stateOf(page)).run
-  await expect.poll(() => runOf(first), { timeout: 30_000 }).not.toBeNull()
+  await expect.poll(() => runOf(first)).not.toBeNull()
   const before = await runOf(first)
   await first.evaluate(() => globalThis.tabkeeperDemo.start())
   // Each page learns of the new picture by a watch, and shows the one before until then.
-  await expect.poll(() => runOf(first), { timeout: 30_000, intervals: [20] }).not.toBe(before)
+  await expect.poll(() => runOf(first), { intervals: [20] }).not.toBe(before)
   const run = await runOf(first)
   const haveBothComputed = async () => {
     const makers = new Set((await stateOf(first)).makers.filter((maker) => maker !== null))
     return name !== null && makers.has(name) && makers.size > 1
   }
-  await expect.poll(haveBothComputed, { timeout: 60_000, intervals: [50] }).toBe(true)
+  await expect.poll(haveBothComputed, { intervals: [50] }).toBe(true)
   await expect.poll(() => runOf(second), { intervals: [20] }).toBe(run)
   expect((await stateOf(first)).complete).toBe(false)
   await first.close()
 
-  await expect.poll(async () => (await stateOf(second)).complete, { timeout: 60_000 }).toBe(true)
+  await expect.poll(async () => (await stateOf(second)).complete).toBe(true)
   const { makers } = await stateOf(second)
   expect(await runOf(second)).toBe(run)
   expect(new Set(makers).size).toBeGreaterThan(1)
@@ -66,7 +66,7 @@ test('a guest paints a share, and the measurement compares this device alone wit
   const elsewhere = await browser.newContext()
   const guest = await elsewhere.newPage()
   await guest.goto(await host.locator('#invite-link').inputValue())
-  await expect(host.locator('#invite-dialog')).toBeHidden({ timeout: 30_000 })
+  await expect(host.locator('#invite-dialog')).toBeHidden()
 
   await host.locator('#measure').click()
   await expect(host.locator('#verdict')).toHaveText(/^2 devices were /, { timeout: 90_000 })
@@ -79,7 +79,7 @@ test('a guest paints a share, and the measurement compares this device alone wit
   expect(await guest.evaluate(() => indexedDB.databases())).toEqual([])
 
   await guest.locator('#guest-stop').click()
-  await expect(host.locator('#devices')).toContainText('A guest, gone', { timeout: 15_000 })
+  await expect(host.locator('#devices')).toContainText('A guest, gone')
   await elsewhere.close()
   await signal.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))

@@ -13,7 +13,7 @@ async function openDemo(openPage: (path: string) => Promise<Page>, path: string)
 }
 
 /** Waits for the whole picture. A failure shows how many tiles were done. */
-const complete = (page: Page) => expect.poll(() => doneOf(page), { timeout: 60_000, intervals: [100] }).toBe(TILES)
+const complete = (page: Page) => expect.poll(() => doneOf(page), { intervals: [100] }).toBe(TILES)
 
 test('opening the page is enough: a picture appears, others join, and all of it works by keyboard', {
   // Three threads compute the picture, so its time depends on the idle cores.
@@ -21,7 +21,7 @@ test('opening the page is enough: a picture appears, others join, and all of it 
 }, async ({ openPage }) => {
   const page = await openDemo(openPage, '/')
   await complete(page)
-  await expect.poll(async () => (await stateOf(page)).members, { timeout: 20_000 }).toBe(3)
+  await expect.poll(async () => (await stateOf(page)).members).toBe(3)
   const { makers, leader } = await stateOf(page)
   expect(leader).not.toBeNull()
   expect(makers).toHaveLength(64)
@@ -34,7 +34,7 @@ test('opening the page is enough: a picture appears, others join, and all of it 
 
   // The unfolded part shows the queue and the members, and a tree in which one can change nodes.
   await page.locator('.inside > summary').press('Enter')
-  await expect(page.getByRole('region', { name: 'Queue mandelbrot' })).toContainText(/done\s*6\d/, { timeout: 15_000 })
+  await expect(page.getByRole('region', { name: 'Queue mandelbrot' })).toContainText(/done\s*6\d/)
   await page.getByRole('tab', { name: 'Queues' }).press('ArrowRight')
   await page.getByRole('treeitem').first().focus()
   await page.keyboard.press('ArrowDown')
@@ -57,7 +57,7 @@ test('a visitor who only watches sees no election, also after a reload @slow', a
   for (const visit of ['first', 'second']) {
     if (visit === 'second') await page.reload()
     await page.waitForFunction(() => 'tabkeeperDemo' in globalThis)
-    await expect.poll(() => stateOf(page), { timeout: 50_000 }).toMatchObject({ voters: 3, members: 3, complete: true })
+    await expect.poll(() => stateOf(page)).toMatchObject({ voters: 3, members: 3, complete: true })
     await page.waitForTimeout(1500)
     expect.soft([...shown].join('\n'), visit).not.toMatch(/suspended|elect|No member leads|leads now.*leads now/s)
     expect(shown).toContain('connected')
@@ -67,7 +67,7 @@ test('a visitor who only watches sees no election, also after a reload @slow', a
 
 test('the page is accessible on wide and narrow screens, light and dark @slow', async ({ openPage }, info) => {
   const page = await openDemo(openPage, '/?samples=1')
-  await expect.poll(() => stateOf(page), { timeout: 60_000 }).toMatchObject({ members: 3, complete: true })
+  await expect.poll(() => stateOf(page)).toMatchObject({ members: 3, complete: true })
   await checkAppearance(page, info)
 })
 
@@ -75,8 +75,8 @@ test('the leader is killed: the page shows which tab took over and when, and tha
   openPage,
 }) => {
   const page = await openDemo(openPage, '/?samples=3')
-  await expect.poll(async () => (await stateOf(page)).voters, { timeout: 30_000 }).toBe(3)
-  await expect.poll(() => doneOf(page), { timeout: 30_000 }).toBeGreaterThan(5)
+  await expect.poll(async () => (await stateOf(page)).voters).toBe(3)
+  await expect.poll(() => doneOf(page)).toBeGreaterThan(5)
   await page.locator('#kill-leader').click()
   await expect(page.locator('#outcome')).toHaveText(
     /^[A-Z]\d* led and was killed; [A-Z]\d* took over after \d+\.\d s; no tile was lost\.$/,
@@ -87,8 +87,8 @@ test('the leader is killed: the page shows which tab took over and when, and tha
   // If the picture is complete, the button first begins another one, so that there is something to
   // lose.
   await page.locator('#kill-leader').click()
-  await expect(page.locator('#outcome')).toHaveAttribute('data-kind', 'killed', { timeout: 30_000 })
-  await expect(page.locator('#outcome')).toHaveAttribute('data-kind', 'saved', { timeout: 60_000 })
+  await expect(page.locator('#outcome')).toHaveAttribute('data-kind', 'killed')
+  await expect(page.locator('#outcome')).toHaveAttribute('data-kind', 'saved')
   expect((await stateOf(page)).complete).toBe(true)
 })
 
@@ -98,7 +98,7 @@ test("a visitor's own picture is painted by the tabs @slow", async ({ openPage }
   const before = await stateOf(page)
   const picture = await page.screenshot({ type: 'png' })
   await page.locator('#photo').setInputFiles({ name: 'mine.png', mimeType: 'image/png', buffer: picture })
-  await expect.poll(async () => (await stateOf(page)).run, { timeout: 20_000 }).not.toBe(before.run)
+  await expect.poll(async () => (await stateOf(page)).run).not.toBe(before.run)
   await complete(page)
   await expect(page.locator('#now, #log')).toContainText([/./, 'Your picture is painted'])
   await expect(page.locator('#tinted')).not.toBeChecked()

@@ -99,9 +99,7 @@ test('idle pages use every feature after their scripts were removed from the sit
       window.keeper = await window.keeper.changeSecret({ secret: new Uint8Array(32).fill(1) })
       await window.keeper.create('/after')
     })
-    await expect
-      .poll(() => client.evaluate(() => window.notices.join()), { timeout: 20_000 })
-      .toContain('SecretChanged')
+    await expect.poll(() => client.evaluate(() => window.notices.join())).toContain('SecretChanged')
     expect(missed.flat().filter((url) => !/\/(replica|exchange)-/.test(url))).toEqual([])
     complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('404')))
   } finally {

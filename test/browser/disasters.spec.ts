@@ -19,7 +19,7 @@ async function threeVoters(puppets: Puppets, ensemble: string): Promise<[Puppet,
     tabs.push(tab)
   }
   await expect
-    .poll(async () => (await Promise.all(tabs.map(votersOf))).map((voters) => voters.length), { timeout: 15_000 })
+    .poll(async () => (await Promise.all(tabs.map(votersOf))).map((voters) => voters.length))
     .toEqual([3, 3, 3])
   return tabs as [Puppet, Puppet, Puppet]
 }
@@ -51,7 +51,7 @@ test.describe('severe failures in one browser', () => {
       }
       write().catch(() => undefined)
     })
-    await expect.poll(() => acked.length, { timeout: 30_000, intervals: [20] }).toBeGreaterThan(200)
+    await expect.poll(() => acked.length, { intervals: [20] }).toBeGreaterThan(200)
     await puppets.kill()
     await puppets.start()
     const again = await puppets.open()
@@ -72,9 +72,7 @@ test.describe('severe failures in one browser', () => {
     expect(await stateOf(alive)).toBe('connected')
     expect(await alive.page.evaluate(() => window.told.filter((one) => one.startsWith('lost')))).toEqual([])
     await frozen.thaw()
-    await expect
-      .poll(async () => (await inspectPuppet(frozen)).role, { timeout: 20_000 })
-      .toMatch(/following|observing/)
+    await expect.poll(async () => (await inspectPuppet(frozen)).role).toMatch(/following|observing/)
     // It was silent for longer than the session timeout. It still has its log, and is the same
     // replica as before.
     expect((await inspectPuppet(frozen)).replica).toBe(frozenId)
@@ -93,14 +91,14 @@ test.describe('severe failures in one browser', () => {
     await keepWriting(alive, '/w')
     await alive.page.waitForFunction(() => window.writes.length > 5, { polling: 50 })
     for (const tab of others) await tab.freeze()
-    await expect.poll(() => stateOf(alive), { timeout: 20_000 }).not.toBe('connected')
+    await expect.poll(() => stateOf(alive)).not.toBe('connected')
     const acked = await lastAcked(alive)
     await new Promise((resolve) => setTimeout(resolve, 8000))
     // No write was acknowledged meanwhile, so no vote of a frozen tab was adopted.
     expect(await lastAcked(alive)).toBe(acked)
     expect(await leads(alive)).toBe(false)
     await others[0]?.thaw()
-    await expect.poll(() => inspectPuppet(alive).then(({ leader }) => leader), { timeout: 20_000 }).not.toBeNull()
+    await expect.poll(() => inspectPuppet(alive).then(({ leader }) => leader)).not.toBeNull()
     const reopened = await puppets.open()
     await openKeeper(reopened, 'waits')
     await reopened.page.evaluate(() => window.keeper.create('/thawed').then(() => undefined))
@@ -113,7 +111,7 @@ test.describe('severe failures in one browser', () => {
     await page.evaluate(() => window.keeper.create('/r', 'kept').then(() => undefined))
     const suspend = async (): Promise<void> => {
       for (const tab of others) await tab.freeze()
-      await expect.poll(() => stateOf(alive), { timeout: 20_000 }).toBe('suspended')
+      await expect.poll(() => stateOf(alive)).toBe('suspended')
     }
     const readings = () =>
       page.evaluate(async () => {

@@ -9,10 +9,7 @@ test('three tabs form one ensemble: one leads, all read what any wrote, and watc
   await expect
     .poll(
       async () => (await inspectAll(pages)).map(({ links }) => links.filter(({ state }) => state === 'open').length),
-      {
-        timeout: 5000,
-        intervals: [50],
-      },
+      { intervals: [50] },
     )
     .toEqual([2, 2, 2])
   await settled(pages)
@@ -65,7 +62,7 @@ test('three tabs form one ensemble: one leads, all read what any wrote, and watc
     await Promise.all(pages.map((page) => childrenOf(page, '/line')))
     return new Set((await inspectAll(pages)).map(({ digest, zxid }) => `${zxid.applied} ${digest}`)).size
   }
-  await expect.poll(digests, { timeout: 5000 }).toBe(1)
+  await expect.poll(digests).toBe(1)
 })
 
 test('the leader crashes amid writes: another leads, nothing acknowledged is lost, its ephemerals vanish', {

@@ -1,8 +1,8 @@
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { createServer } from 'vite'
-import { expect, test } from './applications.ts'
-import type { Page } from './fixtures.ts'
+import { test } from './applications.ts'
+import { expect, type Page } from './fixtures.ts'
 
 const both = (pages: readonly Page[], look: (page: Page) => Promise<unknown>): Promise<unknown> =>
   Promise.all(pages.map(look))

@@ -22,7 +22,6 @@ declare global {
 const ROLES = ['member', 'client', 'guest'] as const
 type Role = (typeof ROLES)[number]
 const sessionTimeout = 21_000
-const SOON = { timeout: 40_000 }
 
 const test = base.extend<{ readonly atEnd: (end: () => unknown) => void }>({
   atEnd: async ({ servers: _ }, use) => {
@@ -122,11 +121,11 @@ for (const side of ['dials', 'is dialed']) {
       await breakWebRtc(side === 'dials' ? visitor : owner, firewall)
       await meet(owner, visitor, await servers.signal())
       if (fault === 'dies later') {
-        await expect.poll(() => routesOf(visitor), SOON).toEqual(['direct'])
+        await expect.poll(() => routesOf(visitor)).toEqual(['direct'])
         firewall.passes = side === 'dials' ? 'STUN' : 'nothing'
       }
       await expectAllToWork(owner, visitor)
-      await expect.poll(() => firewall.dropped > 0, SOON).toBe(firewall.passes !== 'all')
+      await expect.poll(() => firewall.dropped > 0).toBe(firewall.passes !== 'all')
     })
 
   test(`all roles are relayed if the side that ${side} is of 0.5`, async ({ browsers, servers }) => {
@@ -151,7 +150,7 @@ test('without WebRTC and without a relay, each role learns both causes', async (
     // The call waits until the test closes its page.
     work(visitor, role, await invite(owner, role, url)).catch(() => undefined)
     const causes = new RegExp(`^${role} .*WebRTC is missing or turned off here, and no signaling server here carries`)
-    await expect.poll(() => noticesOf(visitor, causes), SOON).not.toEqual([])
+    await expect.poll(() => noticesOf(visitor, causes)).not.toEqual([])
   }
   expect(await noticesOf(visitor, /TURN|firewall/)).toEqual([])
 })
@@ -181,7 +180,7 @@ test('each relayed role reports a silent STUN server and a wrong TURN secret onc
       )
       .finally(() => socket.destroy())
   }
-  await expect.poll(listens, SOON).toBe(true)
+  await expect.poll(listens).toBe(true)
   const stun = `stun:${HERE.host}:${silent.address().port}`
   const turn = `turn:${HERE.host}:${port}`
   const url = await signalWith({ ice: [stun, turn], turnSecret: 'wrong', turnPublic: true }, atEnd)
@@ -190,8 +189,7 @@ test('each relayed role reports a silent STUN server and a wrong TURN secret onc
   await Promise.all(ROLES.map(async (role) => work(visitor, role, await invite(owner, role, url))))
   const faults = [`${stun} does not answer (code 701)`, `${turn} refuses the credentials (code 401)`]
   const expected = ROLES.flatMap(() => faults.map((fault) => expect.stringContaining(fault)))
-  for (const page of [visitor, owner])
-    await expect.poll(() => noticesOf(page, /LinkFailed.*\(code/), SOON).toEqual(expected)
+  for (const page of [visitor, owner]) await expect.poll(() => noticesOf(page, /LinkFailed.*\(code/)).toEqual(expected)
 })
 
 test('a guest with a wrong clock is served, and cut connections do not count against its task', async ({
@@ -239,5 +237,5 @@ test('thirty relayed guests that arrive together all work @slow', async ({ brows
     owner.evaluate(
       async () => (await window.byRole.guest.keeper.queue('q').guests()).filter(({ ended }) => !ended).length,
     )
-  await expect.poll(connected, SOON).toBe(30)
+  await expect.poll(connected).toBe(30)
 })

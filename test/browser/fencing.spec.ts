@@ -78,7 +78,6 @@ for (const hasJournal of [false, true])
   test(`a fenced owner cannot write, in every pairing of builds, ${hasJournal ? 'with' : 'without'} a journal`, async ({
     context,
   }) => {
-    test.setTimeout(240_000)
     let before: Page | undefined
     const confirmed: string[] = []
     for (const [realm, owner] of OWNERS.entries()) {

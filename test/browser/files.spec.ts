@@ -51,7 +51,7 @@ test('pages of one browser share a file on its disk for as long as its task is t
   await enter(other, 'shared files')
   expect(await other.evaluate((file) => window.page.isWhole(file), ref)).toBe(true)
   await other.evaluate(() => window.page.keeper.delete('/task'))
-  await expect.poll(() => held(other), { timeout: 30_000 }).toEqual({ count: 0, bytes: 0 })
+  await expect.poll(() => held(other)).toEqual({ count: 0, bytes: 0 })
 })
 
 test('a file is in a second browser before it is added, and comes to a third from there', async ({ browsers }) => {

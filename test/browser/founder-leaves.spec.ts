@@ -141,7 +141,7 @@ test('the browser with the only vote is killed: the other one reports the cause,
   const url = holder.url()
   await crash(holder)
   await expect
-    .poll(() => heir.evaluate(() => window.notices), { timeout: 20_000, intervals: [200] })
+    .poll(() => heir.evaluate(() => window.notices), { intervals: [200] })
     .toContainEqual(
       expect.stringMatching(/^NoQuorum: The only vote is in another browser, which went away without closing/),
     )
@@ -173,7 +173,7 @@ test('a page that returns while its successor is offline reports which replica i
   const [example = ''] = blocksOf('test/browser/founder-leaves.spec.ts', 'docs/guides/signaling.md', 1)
   const program = example.replace('wss://signal.example.org', far.options.signaling[0] ?? '')
   await start(back, `${program}\n window.keeper = keeper`)
-  const printed = expect.poll(() => back.evaluate(() => window.printed), { timeout: 20_000, intervals: [200] })
+  const printed = expect.poll(() => back.evaluate(() => window.printed), { intervals: [200] })
   await printed.toContainEqual('as it was')
   await printed.toContainEqual(expect.stringContaining(`NoQuorum This page waits for replica ${replica}: `))
 

@@ -14,9 +14,7 @@ test('a voter is frozen for long: another replica gets its vote, and the next de
       tabs.push(tab)
     }
     const roles = async () => (await Promise.all(tabs.map(inspectPuppet))).map(({ role }) => role)
-    await expect
-      .poll(async () => (await roles()).sort(), { timeout: 20_000 })
-      .toEqual(['following', 'following', 'leading', 'observing'])
+    await expect.poll(async () => (await roles()).sort()).toEqual(['following', 'following', 'leading', 'observing'])
     const were = await roles()
     const leader = tabs[were.indexOf('leading')] as Puppet
     const frozen = tabs[were.indexOf('following')] as Puppet
@@ -26,13 +24,11 @@ test('a voter is frozen for long: another replica gets its vote, and the next de
     const own = (await inspectPuppet(frozen)).replica
     await frozen.freeze()
     const votersNow = async () => [...(await inspectPuppet(leader)).voters].sort()
-    await expect.poll(votersNow, { timeout: 45_000, intervals: [1000] }).toEqual([...ids].sort())
+    await expect.poll(votersNow, { intervals: [1000] }).toEqual([...ids].sort())
     await other.crash()
     await leader.page.evaluate(() => window.keeper.create('/after').then(() => undefined))
     await frozen.thaw()
-    await expect
-      .poll(async () => (await inspectPuppet(frozen)).role, { timeout: 20_000 })
-      .toMatch(/observing|following/)
+    await expect.poll(async () => (await inspectPuppet(frozen)).role).toMatch(/observing|following/)
     expect((await inspectPuppet(frozen)).replica).toBe(own)
   } finally {
     await puppets.end()

@@ -22,7 +22,7 @@ test('a device whose disk fills during a task returns it, and works again when i
   await phone.exposeFunction('fillDisk', async () => {
     const { usage } = await devtools.send('Storage.getUsageAndQuota', { origin })
     await devtools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: usage + 2_500_000 })
-    await expect.poll(writeOnPhone, { intervals: [5000], timeout: 30_000 }).toContain('QuotaExceeded')
+    await expect.poll(writeOnPhone, { intervals: [5000] }).toContain('QuotaExceeded')
   })
   await phone.evaluate(async () => {
     const work = async (): Promise<string> => {
@@ -35,7 +35,7 @@ test('a device whose disk fills during a task returns it, and works again when i
     async () => void (await window.keeper.queue('q').add('work', 1, { id: 't', retry: { max: 0 } })),
   )
   const report = () => laptop.evaluate(() => window.keeper.queue('q').handle('work', 't').report())
-  await expect.poll(async () => (await report()).failure?.message ?? '', { timeout: 30_000 }).toContain('had no room')
+  await expect.poll(async () => (await report()).failure?.message ?? '').toContain('had no room')
 
   const result = await laptop.evaluate(async () => {
     await window.keeper.queue('q').worker({ work: () => 'laptop' })

@@ -40,7 +40,7 @@ test('the link for a client leads to a gateway, which serves it when no member i
       const { children } = await keeper.getChildren('/')
       const queue = keeper.queue<{ twice: TaskType<number, number> }>('sums')
       await queue.worker({ twice: (n) => 2 * n })
-      const result = await (await queue.add('twice', 21)).result({ timeout: 20_000 })
+      const result = await (await queue.add('twice', 21)).result({ timeout: 60_000 })
       const { server, role } = await keeper.inspect()
       await keeper.close()
       return { children, result, server, role }

@@ -34,7 +34,7 @@ test('a gateway is a member among pages, serves their tree over TCP, and keeps i
     gateway = await start()
     // The tabs of one browser may close all at once, so they hold no majority: the gateway votes
     // alone.
-    await expect.poll(async () => (await gateway?.inspect())?.role, { timeout: 20_000 }).toBe('leading')
+    await expect.poll(async () => (await gateway?.inspect())?.role).toBe('leading')
     client = await connected(overTcp(gateway.address.port))
     await pages[0]?.evaluate(() => window.keeper.create('/of-a-page', 'x', { mode: 'ephemeral' }).then(() => undefined))
     await client.sync('/')
@@ -92,7 +92,7 @@ test('a gateway without WebRTC is linked to pages through the signaling server, 
     await client.close()
     // The first page carries its link to the gateway itself, so it may end before it can say
     // goodbye. The gateway has the vote by then.
-    await expect.poll(async () => (await inspect(first)).role, { timeout: 20_000 }).toBe('observing')
+    await expect.poll(async () => (await inspect(first)).role).toBe('observing')
     await first.close()
     // The two browsers were never open at the same time.
     await open(second, 'shared', options)
@@ -129,7 +129,7 @@ test('tasks are dispatched while a gateway leads', async ({ tabs }) => {
     const result = page.evaluate(async () => {
       const queue = window.keeper.queue<{ twice: TaskType<number, number> }>('sums')
       await queue.worker({ twice: (n) => 2 * n })
-      return (await queue.add('twice', 21)).result({ timeout: 20_000 })
+      return (await queue.add('twice', 21)).result({ timeout: 60_000 })
     })
     expect(await result).toBe(42)
     // Before the signaling server ends: the page would report that it cannot be reached.

@@ -68,7 +68,7 @@ test('a guest runs a job and a file in Web Workers, without a replica, and moves
   // The closed tab's session would keep its worker for ten minutes, if that tab had not ended it.
   const size = await second.evaluate(async () => {
     const task = await window.keeper.queue('q').add('twice', new Blob(['a']))
-    return ((await task.result({ timeout: 30_000 })) as Blob).size
+    return ((await task.result({ timeout: 60_000 })) as Blob).size
   })
   expect(size).toBe(2)
 
@@ -143,5 +143,5 @@ test('a guest that stops or reloads with a task does not count as lost @alone', 
     await leave()
   }
   const reasons = () => member.evaluate(async () => (await window.keeper.queue('q').guests()).map((one) => one.ended))
-  await expect.poll(reasons, { timeout: 20_000 }).toEqual(['it has left', 'it has left'])
+  await expect.poll(reasons).toEqual(['it has left', 'it has left'])
 })

@@ -29,7 +29,6 @@ const longestPause = ({ page }: Puppet): Promise<number> =>
 test('hidden, throttled clients keep their sessions, and fail over when a member dies @slow @whole-browser', async ({
   server,
 }) => {
-  test.setTimeout(240_000)
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-hidden-'))
   const gateway = await Gateway.start({ listen: HERE, data })
   const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] })
@@ -47,9 +46,7 @@ test('hidden, throttled clients keep their sessions, and fail over when a member
       members.push(member)
     }
     await expect
-      .poll(async () => (await Promise.all(members.map(inspectPuppet))).map((one) => one.voters.length), {
-        timeout: 20_000,
-      })
+      .poll(async () => (await Promise.all(members.map(inspectPuppet))).map((one) => one.voters.length))
       .toEqual([3, 3, 3])
     const guest = await puppets.open()
     await openKeeper(guest, 'pages', 10_000, { role: 'client' })
@@ -77,9 +74,7 @@ test('hidden, throttled clients keep their sessions, and fail over when a member
     const began = Date.now()
     await (members[serving] as Puppet).crash()
     const others = replicas.filter((_, i) => i !== serving).map((id) => `replica ${id}`)
-    await expect
-      .poll(async () => others.includes((await aboutOf(guest)).server ?? ''), { timeout: 60_000, intervals: [100] })
-      .toBe(true)
+    await expect.poll(async () => others.includes((await aboutOf(guest)).server ?? ''), { intervals: [100] }).toBe(true)
     console.log(
       `hidden clients: with another member ${Date.now() - began} ms after the crash of the one that served it`,
     )

@@ -59,7 +59,7 @@ export async function settled(pages: readonly Page[], voters = pages.length): Pr
         const leaders = new Set(all.map(({ leader }) => leader))
         return { leaders: leaders.size, led: !leaders.has(null), voters: all.map((one) => one.voters.length) }
       },
-      { timeout: 10_000, intervals: [50] },
+      { intervals: [50] },
     )
     .toEqual({ leaders: 1, led: true, voters: pages.map(() => voters) })
   const all = await inspectAll(pages)

@@ -72,7 +72,7 @@ test('a task that failed is retried and one that waits is cancelled, by keyboard
   await failed.getByRole('button', { expanded: false }).press('Enter')
   await expect(failed.getByLabel('Log')).toHaveText('reads a.jpg')
   await failed.getByRole('button', { name: 'Retry resize a' }).press('Enter')
-  await expect(failed.getByRole('button', { expanded: true })).toContainText('done', { timeout: 15_000 })
+  await expect(failed.getByRole('button', { expanded: true })).toContainText('done')
 
   await page.getByRole('button', { name: /^waiting/ }).press('Enter')
   const waiting = page.getByRole('listitem').filter({ hasText: 'no worker has a handler for upload' })
@@ -115,7 +115,7 @@ test('the example of the guide shows it, and closes it', async ({ context }) => 
     <button id="look">Look</button><button id="hide">Hide</button><div id="place"></div>
     <script type="module">${example}; document.title = 'ready'</script>`,
   )
-  await expect(page).toHaveTitle('ready', { timeout: 20_000 })
+  await expect(page).toHaveTitle('ready')
   await page.locator('#look').click()
   await expect(page.getByText('There is no queue yet.')).toBeVisible()
   await page.locator('#hide').click()

@@ -36,7 +36,7 @@ async function journaled(profile: Profile, ensemble: string, count = 3, release?
   const first = await openTabs()
   await Promise.all(first.map((page) => open(page, ensemble)))
   await settled(first)
-  for (const page of first) await expect.poll(() => ownJournal(page), { timeout: 15_000 }).toBe(1)
+  for (const page of first) await expect.poll(() => ownJournal(page)).toBe(1)
   await profile.restart()
   const pages = await openTabs()
   await Promise.all(pages.map((page) => ageFiles(page).then(() => open(page, ensemble))))
@@ -46,7 +46,7 @@ async function journaled(profile: Profile, ensemble: string, count = 3, release?
     await pages[0]?.evaluate(() => window.keeper.setData('/kept', 'x').then(() => undefined))
     return (await journals(pages[0] as Page)).filter((bytes) => bytes > EMPTY_BYTES).length
   }
-  await expect.poll(write, { timeout: 15_000, intervals: [50] }).toBe(pages.length)
+  await expect.poll(write, { intervals: [50] }).toBe(pages.length)
   return pages
 }
 
@@ -176,9 +176,9 @@ test('one tab raises the format of a log of 0.4 and uses its journal, and a tab 
 test('a new tab takes a spare journal only if that is old enough, and `forget` deletes the rest', async ({ tabs }) => {
   const [first, early, second, third] = (await tabs(4)) as [Page, Page, Page, Page]
   await open(first, 'spares')
-  await expect.poll(() => journals(first), { timeout: 15_000 }).toEqual([1, 1, 1])
+  await expect.poll(() => journals(first)).toEqual([1, 1, 1])
   await open(early, 'spares')
-  await expect.poll(() => journals(first), { timeout: 15_000 }).toEqual([1, 1, 1, 1])
+  await expect.poll(() => journals(first)).toEqual([1, 1, 1, 1])
   for (const page of [second, third]) {
     await ageFiles(page)
     await open(page, 'spares')
@@ -194,7 +194,7 @@ for (const count of [1, 3]) {
     profile,
   }) => {
     const [writer] = (await journaled(profile, 'emptied', count)) as [Page]
-    await expect.poll(async () => Math.max(...(await journals(writer))), { timeout: 15_000 }).toBe(EMPTY_BYTES)
+    await expect.poll(async () => Math.max(...(await journals(writer)))).toBe(EMPTY_BYTES)
     await profile.restart()
     const [page] = (await profile.tabs(1)) as [Page]
     const notices = await page.evaluate(async () => {

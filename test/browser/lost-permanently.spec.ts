@@ -27,9 +27,7 @@ test.describe('tabs that can be frozen', () => {
       await openKeeper(tabs[i] as Puppet, name, 20_000, NO_GIVING_WAY)
     }
     const all = () => Promise.all(tabs.map(inspectPuppet))
-    await expect
-      .poll(async () => (await all()).map(({ voters }) => voters.length), { timeout: 30_000 })
-      .toEqual(tabs.map(() => 3))
+    await expect.poll(async () => (await all()).map(({ voters }) => voters.length)).toEqual(tabs.map(() => 3))
     const states = await all()
     const votes = (tab: Puppet): boolean => {
       const one = states[tabs.indexOf(tab)]
@@ -43,14 +41,14 @@ test.describe('tabs that can be frozen', () => {
     const roles = await Promise.all(tabs.map(inspectPuppet))
     const [frozen, other] = tabs.filter((_, i) => roles[i]?.role !== 'leading') as [Puppet, Puppet]
     const { replica } = await inspectPuppet(other)
-    await expect.poll(() => linksOf(frozen), { timeout: 20_000 }).toContain(replica)
+    await expect.poll(() => linksOf(frozen)).toContain(replica)
     await frozen.freeze()
     await other.page.reload()
     await other.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
     await openKeeper(other, 'thawed', 20_000, NO_GIVING_WAY)
     expect((await inspectPuppet(other)).replica).toBe(replica)
     await frozen.thaw()
-    await expect.poll(() => linksOf(frozen), { timeout: 20_000 }).toContain(replica)
+    await expect.poll(() => linksOf(frozen)).toContain(replica)
   })
 
   test('a page that returns while another one is frozen continues alone, also after that one thaws', async () => {
@@ -66,7 +64,7 @@ test.describe('tabs that can be frozen', () => {
     // cache.
     for (const type of ['pagehide', 'pageshow'])
       await tab.page.evaluate((name) => void dispatchEvent(new PageTransitionEvent(name, { persisted: true })), type)
-    await expect.poll(() => tab.page.evaluate(() => window.keeper.state), { timeout: 8000 }).toBe('connected')
+    await expect.poll(() => tab.page.evaluate(() => window.keeper.state)).toBe('connected')
     await frozen.thaw()
     await pause(4000)
     expect(await tab.page.evaluate(() => window.told)).toEqual([
@@ -96,7 +94,7 @@ test.describe('tabs that can be frozen', () => {
     await Promise.all([one.crash(), two.crash()])
     await Promise.all(left.map((tab, i) => create(tab, `/after-${i}`)))
     const leaders = async () => new Set((await Promise.all(left.map(inspectPuppet))).map(({ leader }) => leader)).size
-    await expect.poll(leaders, { timeout: 20_000 }).toBe(1)
+    await expect.poll(leaders).toBe(1)
   })
 })
 

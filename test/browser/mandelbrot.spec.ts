@@ -30,12 +30,8 @@ test('a worker tab crashes after 10 tiles, the leader after 30: the image is com
   }
   const tabs = [await openTab(), await openTab(), await openTab()]
   await expect
-    .poll(
-      async () =>
-        (await Promise.all(tabs.map(stateOf))).map(({ voters, members, leader }) => [voters, members, leader !== null]),
-      {
-        timeout: 20_000,
-      },
+    .poll(async () =>
+      (await Promise.all(tabs.map(stateOf))).map(({ voters, members, leader }) => [voters, members, leader !== null]),
     )
     .toEqual(tabs.map(() => [3, 3, true]))
   const states = await Promise.all(tabs.map(stateOf))
@@ -43,12 +39,12 @@ test('a worker tab crashes after 10 tiles, the leader after 30: the image is com
   const [leader, worker, watcher] = [tabs[leads], tabs[(leads + 1) % 3], tabs[(leads + 2) % 3]] as [Page, Page, Page]
 
   await watcher.evaluate(() => globalThis.tabkeeperDemo.start())
-  await expect.poll(() => done(watcher), { timeout: 30_000, intervals: [20] }).toBeGreaterThanOrEqual(10)
+  await expect.poll(() => done(watcher), { intervals: [20] }).toBeGreaterThanOrEqual(10)
   await crash(worker)
   const late = await openTab()
-  await expect.poll(() => done(watcher), { timeout: 30_000, intervals: [20] }).toBeGreaterThanOrEqual(30)
+  await expect.poll(() => done(watcher), { intervals: [20] }).toBeGreaterThanOrEqual(30)
   await crash(leader)
-  await expect.poll(async () => (await stateOf(watcher)).complete, { timeout: 60_000 }).toBe(true)
+  await expect.poll(async () => (await stateOf(watcher)).complete).toBe(true)
 
   const { makers, name, run } = await stateOf(watcher)
   const image = await watcher.evaluate(() => {

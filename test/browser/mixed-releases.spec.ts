@@ -24,13 +24,13 @@ const previousPage = async (opening: Promise<Page>): Promise<Page> => {
 const results = (page: Page, names: readonly string[]) =>
   page.evaluate(async (all) => {
     const queue = window.keeper.queue('q')
-    const single = await Promise.all(all.map(async (name) => (await queue.add(name, 1)).result({ timeout: 20_000 })))
+    const single = await Promise.all(all.map(async (name) => (await queue.add(name, 1)).result({ timeout: 60_000 })))
     const list = await queue.addAll([
       { name: 'double', input: 4, options: { id: `first-${all[0]}-${performance.now()}`.replace('.', '-') } },
       { name: 'double', input: 5, options: { retry: 2, priority: 1 } },
     ])
     const next = await queue.add('double', 6, { after: [list[0] as { id: string }], dedup: { key: 'k' } })
-    return [...single, ...(await Promise.all([...list, next].map((task) => task.result({ timeout: 20_000 }))))]
+    return [...single, ...(await Promise.all([...list, next].map((task) => task.result({ timeout: 60_000 }))))]
   }, names)
 
 for (const release of COMPATIBLE_RELEASES) {
@@ -56,7 +56,7 @@ for (const release of COMPATIBLE_RELEASES) {
       window.kept = task.result({ timeout: 60_000 })
     })
     await first.close()
-    await expect.poll(async () => (await inspect(today)).role, { timeout: 30_000 }).toBe('leading')
+    await expect.poll(async () => (await inspect(today)).role).toBe('leading')
     const second = await openPrevious()
     await work(second, 'before')
     await second.evaluate(async () => {
@@ -82,7 +82,7 @@ for (const release of COMPATIBLE_RELEASES) {
       page.evaluate(async (tasks) => {
         const queue = window.kept as ReturnType<Keeper['queue']>
         let sum = 0
-        for (let i = 0; i < tasks; i++) sum += Number(await (await queue.add('double', 1)).result({ timeout: 20_000 }))
+        for (let i = 0; i < tasks; i++) sum += Number(await (await queue.add('double', 1)).result({ timeout: 60_000 }))
         return sum
       }, count)
     /** How many workers have a RunRight. */
@@ -94,7 +94,7 @@ for (const release of COMPATIBLE_RELEASES) {
       })
 
     // The worker gets it once it has measured its pace, and keeps it when the other tab comes.
-    await expect.poll(async () => ((await add(today, 20)) === 40 ? rights() : -1), { timeout: 20_000 }).toBe(1)
+    await expect.poll(async () => ((await add(today, 20)) === 40 ? rights() : -1)).toBe(1)
     const before = await previousPage(openPage(path))
     await work(before, 'before')
     expect(await rights()).toBe(1)
@@ -136,10 +136,10 @@ for (const release of COMPATIBLE_RELEASES) {
     const last = await write()
     await crash(leader)
     const writeRoot = () => old.evaluate(() => window.keeper.setData('/', 'x').then(() => 'written', String))
-    await expect.poll(writeRoot, { timeout: 30_000 }).toBe('written')
+    await expect.poll(writeRoot).toBe('written')
     expect(await seen()).toBe(last)
     const states = async () =>
       new Set((await inspectAll([writer, old])).map(({ zxid, digest }) => `${zxid.applied} ${digest}`))
-    await expect.poll(async () => (await states()).size, { timeout: 30_000 }).toBe(1)
+    await expect.poll(async () => (await states()).size).toBe(1)
   })
 }

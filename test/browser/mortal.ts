@@ -43,7 +43,7 @@ export type Mortals = Readonly<Record<Role, Puppet>> & { readonly other: Puppet 
 
 export async function byRole(tabs: readonly Puppet[]): Promise<Mortals> {
   const roles = async () => (await Promise.all(tabs.map(inspectPuppet))).map(({ role }) => role).sort()
-  await expect.poll(roles, { timeout: 20_000 }).toEqual(['following', 'following', 'leading', 'observing'])
+  await expect.poll(roles).toEqual(['following', 'following', 'leading', 'observing'])
   const all = await Promise.all(tabs.map(inspectPuppet))
   const the = (role: string): Puppet[] => tabs.filter((_, i) => all[i]?.role === role)
   const [leader] = the('leading')

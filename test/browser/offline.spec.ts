@@ -1,7 +1,6 @@
 import { blocksOf } from '../fixtures/documents.ts'
-import { expect } from './applications.ts'
 import { run } from './examples.ts'
-import { type Page, test } from './fixtures.ts'
+import { expect, type Page, test } from './fixtures.ts'
 import { LogServer } from './server-vote.ts'
 
 const [OPEN, FORWARD] = blocksOf('test/browser/offline.spec.ts', 'docs/guides/offline.md', 2) as [string, string]

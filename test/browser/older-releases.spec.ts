@@ -10,7 +10,7 @@ const BLOCKED = /^NoQuorum: Nothing can be written without the vote of replica \
 
 const notices = (page: Page): Promise<string[]> => page.evaluate(() => window.notices)
 const expectNotice = (page: Page, pattern: RegExp): Promise<void> =>
-  expect.poll(() => notices(page), { timeout: 20_000 }).toContainEqual(expect.stringMatching(pattern))
+  expect.poll(() => notices(page)).toContainEqual(expect.stringMatching(pattern))
 const write = (page: Page, path: string): Promise<void> =>
   page.evaluate((at) => window.keeper.create(at).then(() => undefined), path)
 

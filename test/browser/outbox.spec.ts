@@ -2,8 +2,9 @@
 import { createRequire } from 'node:module'
 import type axe from 'axe-core'
 import { blocksOf } from '../fixtures/documents.ts'
-import { expect, test } from './applications.ts'
+import { test } from './applications.ts'
 import { run } from './examples.ts'
+import { expect } from './fixtures.ts'
 
 const [program = '', showPending = ''] = blocksOf('test/browser/outbox.spec.ts', 'docs/guides/outbox.md', 2)
 
@@ -15,9 +16,9 @@ test("the list of the outbox guide follows another tab's changes", async ({ tabs
     window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'outbox-user-7' })
     for (const text of ['draft', 'final']) await window.keeper.queue('outbox').add('edit', { text })
   })
-  await expect(page.locator('li')).toHaveText([/^draft: no-/, /^final: no-/], { timeout: 20_000 })
+  await expect(page.locator('li')).toHaveText([/^draft: no-/, /^final: no-/])
   await other.evaluate(async () => void (await window.keeper.queue('outbox').worker({ edit: () => {} })))
-  await expect(page.locator('li')).toHaveCount(0, { timeout: 20_000 })
+  await expect(page.locator('li')).toHaveCount(0)
 })
 
 test('the program of the outbox guide repeats a change with its key, and keeps the order', async ({

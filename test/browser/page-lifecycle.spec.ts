@@ -7,9 +7,7 @@ const toldOf = ({ page }: Puppet) => page.evaluate(() => window.told)
 const statesOf = async (tab: Puppet) => (await toldOf(tab)).map((one) => one.slice(0, one.indexOf(':')))
 /** Waits until the page, whose session is over, has another one by itself. */
 const renewed = (tab: Puppet) =>
-  expect
-    .poll(async () => (await statesOf(tab)).slice(-3), { timeout: 20_000 })
-    .toEqual(['lost', 'connecting', 'connected'])
+  expect.poll(async () => (await statesOf(tab)).slice(-3)).toEqual(['lost', 'connecting', 'connected'])
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 /** Opens so many voters, one after the other. */
@@ -32,7 +30,7 @@ async function voters(
 
 const allVote = (tabs: readonly Puppet[]) =>
   expect
-    .poll(async () => (await Promise.all(tabs.map(inspectPuppet))).map((one) => one.voters.length), { timeout: 30_000 })
+    .poll(async () => (await Promise.all(tabs.map(inspectPuppet))).map((one) => one.voters.length))
     .toEqual(tabs.map(() => tabs.length))
 
 async function leaderOf(tabs: readonly Puppet[]): Promise<Puppet> {
@@ -144,7 +142,7 @@ test('the leader is hidden for long: a voter whose page is visible leads, once, 
   await keepCreating(other, '/other')
   await keepCreating(founder, '/founder')
   const { replica } = await inspectPuppet(visible)
-  await expect.poll(async () => (await inspectPuppet(other)).leader, { timeout: 30_000 }).toBe(replica)
+  await expect.poll(async () => (await inspectPuppet(other)).leader).toBe(replica)
   const gaveWay = () => founder.page.evaluate(async () => (await window.keeper.inspect()).marks['gives-way'])
   expect(await gaveWay()).toBe(1)
   // All pages are hidden, so the leader goes on.
@@ -176,7 +174,7 @@ test('a leader frozen for a minute returns as the same replica, and its page get
   const midway = (await createdOf(other)).length
   await leader.thaw()
   await renewed(leader)
-  await expect.poll(async () => (await inspectPuppet(leader)).role, { timeout: 20_000 }).toMatch(/following|observing/)
+  await expect.poll(async () => (await inspectPuppet(leader)).role).toMatch(/following|observing/)
   expect((await inspectPuppet(leader)).replica).toBe(replica)
   const before = await createdOf(leader)
   await allVote(tabs)
@@ -197,7 +195,7 @@ test("the leader's renderer is stopped and continued, as by a machine that sleep
   const { leader: second } = await inspectPuppet(other)
   process.kill(leader.pid, 'SIGCONT')
   await renewed(leader)
-  await expect.poll(async () => (await inspectPuppet(leader)).role, { timeout: 20_000 }).toBe('following')
+  await expect.poll(async () => (await inspectPuppet(leader)).role).toBe('following')
   // The page that woke has not deposed the new leader.
   expect((await inspectPuppet(leader)).leader).toBe(second)
   expect(await missing(other, '/leader', await createdOf(leader))).toEqual([])
@@ -227,7 +225,7 @@ async function goBack({ page }: Puppet): Promise<void> {
   await session.send('Page.enable')
   await page.evaluate(() => void setTimeout(() => history.back()))
   const shown = () => page.evaluate(() => (document.readyState === 'complete' ? location.href : '')).catch(() => '')
-  await expect.poll(async () => ['', left].includes(await shown()), { timeout: 20_000 }).toBe(false)
+  await expect.poll(async () => ['', left].includes(await shown())).toBe(false)
 }
 
 const createMortal = ({ page }: Puppet) =>
@@ -245,7 +243,7 @@ test('quick back and forward: the keeper reopens with the same replica and sessi
   await tab.page.goto(`${puppets.origin}/test/browser/pages/platform.html`)
   await goBack(tab)
   expect(await tab.page.evaluate(() => window.restored)).toBe(true)
-  await expect.poll(() => stateOf(tab), { timeout: 20_000 }).toBe('connected')
+  await expect.poll(() => stateOf(tab)).toBe('connected')
   expect(await toldOf(tab)).toEqual(['suspended: The page was left.', 'connected: connected'])
   expect(await tab.page.evaluate(() => String(window.keeper.sessionId))).toBe(session)
   expect(await tab.page.evaluate(() => window.keeper.exists('/mortal').then((stat) => stat !== null))).toBe(true)
@@ -263,7 +261,7 @@ test('a page that comes back after a sign-out in another tab closes its keeper @
   await other.page.evaluate(() => window.tabkeeper.Keeper.forget({ ensemble: 'signed out', force: true }))
   await goBack(tab)
   expect(await tab.page.evaluate(() => window.restored)).toBe(true)
-  await expect.poll(() => stateOf(tab), { timeout: 20_000 }).toBe('closed')
+  await expect.poll(() => stateOf(tab)).toBe('closed')
   expect(String(await toldOf(tab))).toContain('its user has signed out')
 })
 
@@ -302,7 +300,7 @@ test('a channel message of `pagehide` does not arrive when the page comes back @
   const heard = restored
   const sinceReturn = async (): Promise<unknown[]> =>
     (await heard.jsonValue()).slice(2).filter((one, at) => at > 0 || one !== 'bye')
-  await expect.poll(sinceReturn, { timeout: 20_000 }).toEqual(['join', 'hello'])
+  await expect.poll(sinceReturn).toEqual(['join', 'hello'])
 })
 
 test('late back and forward: the replica is freed, and the page gets a new session @whole-browser', async () => {
@@ -316,7 +314,7 @@ test('late back and forward: the replica is freed, and the page gets a new sessi
   const next = await puppets.open()
   await openKeeper(next, 'back')
   expect((await inspectPuppet(next)).replica).toBe(replica)
-  await expect.poll(() => next.page.evaluate(() => window.keeper.exists('/mortal')), { timeout: 20_000 }).toBeNull()
+  await expect.poll(() => next.page.evaluate(() => window.keeper.exists('/mortal'))).toBeNull()
   await next.page.close()
   await goBack(tab)
   expect(await tab.page.evaluate(() => window.restored)).toBe(true)

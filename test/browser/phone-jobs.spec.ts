@@ -77,12 +77,12 @@ test('keepAwake holds a wake lock while a worker or a job has work, and is off b
   expect(refusals).toEqual(['BadArguments keepAwake', 'BadArguments keepAwake'])
   expect(await calls()).toEqual(['', ''])
   await owner.evaluate(async () => (await window.keeper.queue('q').map('wait', [1], { keepAwake: true })).added)
-  await expect.poll(calls, { timeout: 20_000 }).toEqual(['request', 'request'])
+  await expect.poll(calls).toEqual(['request', 'request'])
   // A lock without work would be released after 5 s.
   await owner.waitForTimeout(5500)
   expect(await calls()).toEqual(['request', 'request'])
   await helper.evaluate(() => dispatchEvent(new Event('finish')))
-  await expect.poll(calls, { timeout: 30_000 }).toEqual(['request,release', 'request,release'])
+  await expect.poll(calls).toEqual(['request,release', 'request,release'])
 })
 
 test('a guest with keepAwake holds a wake lock for its task', async ({ browsers, servers }) => {
@@ -99,5 +99,5 @@ test('a guest with keepAwake holds a wake lock for its task', async ({ browsers,
   )
   expect(await guest.evaluate(() => window.seen)).toEqual([])
   await member.evaluate(async () => (await window.keeper.queue('q').add('one', null)).result())
-  await expect.poll(() => guest.evaluate(() => window.seen), { timeout: 30_000 }).toEqual(['request', 'release'])
+  await expect.poll(() => guest.evaluate(() => window.seen)).toEqual(['request', 'release'])
 })

@@ -43,14 +43,14 @@ test('what `preload` names is loaded while `open` still waits for its worker', a
   const requested = page.waitForRequest(/queue-chunk/)
   await context.route('**/assets/replica-*', (route) => requested.then(() => route.continue()))
   await open(page, 'small', { preload: ['queues'] })
-  await expect.poll(() => loadedChunks(page), { timeout: 20_000 }).toEqual(['queue-chunk'])
+  await expect.poll(() => loadedChunks(page)).toEqual(['queue-chunk'])
 })
 
 test('by default, schedules and invitations work offline, and no dispatcher is loaded', async ({ tabs, context }) => {
   const [page] = (await tabs(1)) as [Page]
   await open(page, 'train')
   await expect
-    .poll(() => loadedChunks(page), { timeout: 20_000 })
+    .poll(() => loadedChunks(page))
     .toEqual(['background-chunk', 'channels-chunk', 'queue-chunk', 'rtc-connection', 'schedule-times'])
   await context.setOffline(true)
   expect(await scheduleAndInvite(page)).toEqual([1, 'string'])

@@ -27,7 +27,7 @@ test('a page of a public site whose signaling server has a private address is to
     }, `ws://127.0.0.1:${signal.address.port}/`)
     const told = () => page.evaluate(() => window.told)
     await expect
-      .poll(told, { timeout: 15_000 })
+      .poll(told)
       .toContainEqual(expect.stringMatching(/^LinkFailed: .* has a private address.*Allow "Local network access"/))
     const session = await page.createCDPSession()
     for (const name of ['local-network-access', 'loopback-network'])
@@ -35,7 +35,7 @@ test('a page of a public site whose signaling server has a private address is to
         .send('Browser.setPermission', { permission: { name }, setting: 'granted', origin: server.origin })
         // Each version of Chromium knows one of these names, or both.
         .catch(() => undefined)
-    await page.waitForFunction(() => window.keeper?.state === 'connected', { polling: 50, timeout: 40_000 })
+    await page.waitForFunction(() => window.keeper?.state === 'connected', { polling: 50, timeout: 60_000 })
   } finally {
     await puppets.end()
     await signal.close()

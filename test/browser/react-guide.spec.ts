@@ -1,5 +1,5 @@
-import { expect, test } from './applications.ts'
-import type { Page } from './fixtures.ts'
+import { test } from './applications.ts'
+import { expect, type Page } from './fixtures.ts'
 
 /** `example`: its number in docs/guides/react.md, from 1. */
 const open = async (openPage: (path: string) => Promise<Page>, origin: string, example: number): Promise<Page> =>
@@ -39,7 +39,7 @@ test('a title that is typed in one tab shows in the other', async ({ application
 test('exactly one of two tabs leads; when it closes, the other one does', async ({ applications, openPage }) => {
   const pages = await Promise.all([open(openPage, applications, 4), open(openPage, applications, 4)])
   const roles = () => Promise.all(pages.map((page) => page.locator('p').textContent()))
-  await expect.poll(async () => (await roles()).sort(), { timeout: 30_000 }).toEqual(['follows', 'leads'])
+  await expect.poll(async () => (await roles()).sort()).toEqual(['follows', 'leads'])
   const leader = (await roles()).indexOf('leads')
   await pages[leader]?.close()
   await expect((pages[1 - leader] as Page).locator('p')).toHaveText('leads')

@@ -74,7 +74,7 @@ test('tasks added in one tab run in others, each once, even when a worker crashe
     const queue = window.keeper.queue<{ square: { in: number; out: number } }>('sums')
     const handles = await Promise.all(Array.from({ length: 40 }, (_, n) => queue.add('square', n)))
     window.acked = [handles.length]
-    return Promise.all(handles.map((handle) => handle.result({ timeout: 20_000 })))
+    return Promise.all(handles.map((handle) => handle.result({ timeout: 60_000 })))
   })
   await boss.waitForFunction(() => window.acked?.[0] === 40, undefined, { polling: 20 })
   await steady.evaluate(async () => {

@@ -69,7 +69,7 @@ test('two of three voters are gone: the third creates a new ensemble; returning 
   const neighbour = await reopened(a)
   await open(neighbour, 'forked', { signaling, secret })
   await Promise.all([crash(b), crash(c)])
-  await expect.poll(() => a.evaluate(() => window.keeper.state), { timeout: 20_000 }).not.toBe('connected')
+  await expect.poll(() => a.evaluate(() => window.keeper.state)).not.toBe('connected')
   expect(await codeOf(a, true)).toBe('StillRunning')
   expect((await about(a)).ensembleId).toBe(parent)
   await neighbour.close()
@@ -92,9 +92,7 @@ test('two of three voters are gone: the third creates a new ensemble; returning 
   expect(await childrenOf(c2, '/')).not.toContain('after')
   expect(await childrenOf(a, '/')).not.toContain('parent')
   for (const page of [a, b2, c2])
-    await expect
-      .poll(() => notices(page), { timeout: 20_000 })
-      .toContainEqual(expect.stringMatching(/^EnsembleMismatch/))
+    await expect.poll(() => notices(page)).toContainEqual(expect.stringMatching(/^EnsembleMismatch/))
 
   // A page can move to the new ensemble by its link. The browser that has made it opens it again.
   await run(a, `const again = keeper\n${replacesLink}`)

@@ -75,7 +75,7 @@ test('a page that slept past its session timeout refreshes its data, rejoins its
     did: await sleeper.page.evaluate(() => window.did),
     members: await members(),
   })
-  await expect.poll(all, { timeout: 20_000, intervals: [50] }).toEqual({
+  await expect.poll(all, { intervals: [50] }).toEqual({
     shown: shown('after'),
     did: ['after'],
     members: ['sleeper'],
@@ -117,7 +117,7 @@ test('a program that opens another keeper after a loss, and leaves the old one o
     })),
   })
   const one = { states: ['closed', 'connected'], ended: ['Closed'], members: ['me'], workers: 1 }
-  await expect.poll(found, { timeout: 30_000 }).toEqual(one)
+  await expect.poll(found).toEqual(one)
   await pause(4000)
   expect(await found()).toEqual(one)
 })

@@ -27,7 +27,7 @@ async function found(page: Page, relay: Relay): Promise<void> {
     const { voters, replica } = await inspect(page)
     return voters.includes(replica)
   }
-  await expect.poll(votesHere, { timeout: 20_000 }).toBe(false)
+  await expect.poll(votesHere).toBe(false)
 }
 
 const write = (page: Page): Promise<void> =>

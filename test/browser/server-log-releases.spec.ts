@@ -30,7 +30,7 @@ async function found(page: Page, options: Parameters<typeof open>[2]): Promise<v
       const { voters, replica, joint } = await window.keeper.inspect()
       return joint || voters.includes(replica)
     })
-  await expect.poll(votesHere, { timeout: 20_000 }).toBe(false)
+  await expect.poll(votesHere).toBe(false)
 }
 
 /** Overwrites a node until a snapshot has made the log smaller. */
@@ -42,7 +42,7 @@ async function compact(page: Page, bytes: () => Promise<number>): Promise<void> 
     longest = Math.max(longest, now)
     return now < longest
   }
-  await expect.poll(shrinks, { timeout: 30_000, intervals: [50] }).toBe(true)
+  await expect.poll(shrinks, { intervals: [50] }).toBe(true)
 }
 
 /** Reads the note and the data, replaces the note, and closes the keeper. */

@@ -65,7 +65,7 @@ const write = (page: Page, ...names: string[]) =>
     for (const name of all) await window.keeper.create(`/notes/${name}`, name)
   }, names)
 
-const read = (page: Page) => expect.poll(() => page.evaluate(() => window.read), { timeout: 30_000 })
+const read = (page: Page) => expect.poll(() => page.evaluate(() => window.read))
 
 /** Waits until the server has what was written last. */
 async function kept(): Promise<void> {
@@ -129,11 +129,11 @@ test('two browsers that take turns read what the other one has saved, also after
   const { port } = server.address
   await server.close()
   server = await start(port)
-  await expect.poll(() => server.health.connections, { timeout: 40_000 }).toBeGreaterThan(0)
+  await expect.poll(() => server.health.connections).toBeGreaterThan(0)
   const { bytes } = server.health.kept
   await write(ann, 'after-the-restart')
   // The page may take some seconds to come back to the server.
-  await expect.poll(() => server.health.kept.bytes, { timeout: 20_000 }).toBeGreaterThan(bytes)
+  await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(bytes)
   await kept()
   await crash(ann)
 

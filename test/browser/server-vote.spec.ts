@@ -27,14 +27,11 @@ const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
 /** Waits until the vote is at the server, which is no replica of a page. */
 const votesAtServer = (page: Puppet, pages: readonly Puppet[] = [page]) =>
   expect
-    .poll(
-      async () => {
-        const replicas = (await Promise.all(pages.map(inspectPuppet))).map(({ replica }) => replica)
-        const { voters } = await inspectPuppet(page)
-        return voters.length === 1 && !replicas.includes(voters[0] as (typeof voters)[number])
-      },
-      { timeout: 20_000 },
-    )
+    .poll(async () => {
+      const replicas = (await Promise.all(pages.map(inspectPuppet))).map(({ replica }) => replica)
+      const { voters } = await inspectPuppet(page)
+      return voters.length === 1 && !replicas.includes(voters[0] as (typeof voters)[number])
+    })
     .toBe(true)
 
 /** What explains that a page has waited. */
@@ -42,7 +39,6 @@ const why = ({ page }: Puppet): Promise<string> =>
   page.evaluate(async () => JSON.stringify([window.told, (await window.keeper.inspect()).marks]))
 
 test('whichever device falls silent, the other one resumes writing within seconds, and nothing is lost', async () => {
-  test.setTimeout(240_000)
   await Promise.all(browsers.map((browser) => browser.start()))
   const pages: [Puppet, Puppet] = [await browsers[0].open(), await browsers[1].open()]
   await openKeeper(pages[0], 'board', 10_000, shared())
@@ -68,11 +64,11 @@ test('whichever device falls silent, the other one resumes writing within second
     const before = acknowledged.size
     await writeNotes(gone, `gone-${round}`, acknowledged)
     await writeNotes(stays, `stays-${round}`, own)
-    await expect.poll(() => Math.min(acknowledged.size - before, own.size), { timeout: 20_000 }).toBeGreaterThan(10)
+    await expect.poll(() => Math.min(acknowledged.size - before, own.size)).toBeGreaterThan(10)
     const at = Date.now()
     if (how === 'killed') await (browsers[victim] as Puppets).kill()
     else process.kill(gone.pid, 'SIGSTOP')
-    await expect.poll(() => [...own.values()].some((when) => when > at + 5000), { timeout: 30_000 }).toBe(true)
+    await expect.poll(() => [...own.values()].some((when) => when > at + 5000)).toBe(true)
     const times = [at, ...[...own.values()].filter((when) => when > at)]
     const wait = Math.max(...times.slice(1).map((when, i) => when - (times[i] as number)))
     console.log(`the page that was ${role} is ${how}: the other one waits ${wait} ms`)
@@ -102,7 +98,6 @@ test('whichever device falls silent, the other one resumes writing within second
 test('two people who are never online together take turns, and each has all that the other one saved', {
   tag: '@slow',
 }, async () => {
-  test.setTimeout(300_000)
   const acknowledged = new Map<string, number>()
   await browsers[0].start()
   const ann = await browsers[0].open()
@@ -127,7 +122,7 @@ test('two people who are never online together take turns, and each has all that
     expect(await missing(tab, acknowledged.keys())).toEqual([])
     const before = acknowledged.size
     await writeNotes(tab, `quince-${turn}`, acknowledged, 0)
-    await expect.poll(() => acknowledged.size, { timeout: 20_000 }).toBeGreaterThan(before + 20)
+    await expect.poll(() => acknowledged.size).toBeGreaterThan(before + 20)
     console.log(`turn ${turn}: open after ${open} ms, writes after ${Date.now() - began} ms`)
     if (turn % 3 === 0) await browser.quit()
     else await browser.kill()
@@ -167,7 +162,7 @@ test('one device is unaffected by a server outage; two resume writing within sec
   const before = acknowledged.size
   await server.start()
   const back = Date.now()
-  await expect.poll(() => acknowledged.size, { timeout: 30_000 }).toBeGreaterThan(before)
+  await expect.poll(() => acknowledged.size).toBeGreaterThan(before)
   const took = Date.now() - back
   console.log(`writes go on ${took} ms after the server is back`)
   expect(took).toBeLessThan(10_000)

@@ -77,14 +77,11 @@ const writesWithin = (page: Page, ms: number): Promise<boolean> =>
 
 const votesAtServer = (pages: readonly Page[], isThere = true) =>
   expect
-    .poll(
-      async () => {
-        const all = await inspectAll(pages)
-        const [{ voters } = { voters: [] }] = all
-        return voters.length === 1 && !all.some(({ replica }) => replica === voters[0])
-      },
-      { timeout: 20_000 },
-    )
+    .poll(async () => {
+      const all = await inspectAll(pages)
+      const [{ voters } = { voters: [] }] = all
+      return voters.length === 1 && !all.some(({ replica }) => replica === voters[0])
+    })
     .toBe(isThere)
 
 /** The page of a tab that crashed, opened again in its browser. */
@@ -126,7 +123,7 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
   for (const page of [ann, bob]) await open(page, 'filled', { ...shared(), keepVote: true })
   await create(ann, '/before')
   const ensembles = () => server.health.kept.ensembles
-  await expect.poll(ensembles, { timeout: 20_000 }).toBe(1)
+  await expect.poll(ensembles).toBe(1)
   const again = await stop()
   cpSync(keep(), join(folder, 'backup'), { recursive: true })
   await create(bob, '/without-a-server')
@@ -136,7 +133,7 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
   expect(ensembles()).toBe(0)
   await create(bob, '/after')
   await votesAtServer([ann, bob], false)
-  await expect.poll(ensembles, { timeout: 40_000 }).toBe(1)
+  await expect.poll(ensembles).toBe(1)
 
   const restored = await stop()
   rmSync(keep(), { recursive: true, force: true })
@@ -145,7 +142,7 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
   const { bytes } = server.health.kept
   await create(ann, '/last')
   await votesAtServer([ann, bob], false)
-  await expect.poll(() => server.health.kept.bytes, { timeout: 40_000 }).toBeGreaterThan(bytes)
+  await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(bytes)
   await new Promise((resolve) => setTimeout(resolve, 1000))
   for (const page of [ann, bob]) await crash(page)
   // A browser that was never there reads what the server has.
@@ -157,7 +154,7 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
     window.tabkeeper.Keeper.open({ ensemble: 'filled', ...options, onCopy }).catch(() => undefined)
   }, shared())
   await expect
-    .poll(() => eve.evaluate(() => window.seen), { timeout: 30_000 })
+    .poll(() => eve.evaluate(() => window.seen))
     .toEqual(expect.arrayContaining(['before', 'between', 'after', 'last']))
   await close(ann, bob, eve)
 })
@@ -206,7 +203,7 @@ test("a voting server's folder is lost: all devices report it and can read, and 
   // An open page cannot tell a new folder from a second server, so it does not advise `recover`.
   for (const page of [ann, bob])
     await expect
-      .poll(() => page.evaluate(() => window.notices), { timeout: 30_000 })
+      .poll(() => page.evaluate(() => window.notices))
       .toContainEqual(expect.stringMatching(/^NoQuorum: The signaling server .*another store.*reload the page/))
   expect(await ann.evaluate(async () => (await window.keeper.getChildren('/')).children)).toContain('before')
   expect(await writesWithin(bob, 3000)).toBe(false)
@@ -272,10 +269,10 @@ for (const keeps of [false, true]) {
     for (const page of pages) await open(page, 'house', shared())
     const gateway = await enter()
     try {
-      await expect.poll(async () => (await gateway.inspect()).voters.length, { timeout: 30_000 }).toBe(3)
+      await expect.poll(async () => (await gateway.inspect()).voters.length).toBe(3)
       await create(pages[0], '/before')
       await Promise.all(pages.map(crash))
-      await expect.poll(async () => (await gateway.inspect()).role, { timeout: 10_000 }).toBe('looking')
+      await expect.poll(async () => (await gateway.inspect()).role).toBe('looking')
       await new Promise((resolve) => setTimeout(resolve, 4000))
       expect((await gateway.inspect()).role).toBe('looking')
       const back = await reopened(pages[0])
@@ -297,7 +294,7 @@ for (const keeps of [false, true]) {
     await create(page, '/before')
     let gateway = await enter()
     try {
-      await expect.poll(async () => (await gateway.inspect()).role, { timeout: 30_000 }).toBe('leading')
+      await expect.poll(async () => (await gateway.inspect()).role).toBe('leading')
       expect((await gateway.inspect()).voters).not.toContain((await inspect(page)).replica)
       await gateway.close()
       expect(await writesWithin(page, 4000)).toBe(false)
@@ -336,7 +333,7 @@ test('a full server returns the vote to a device, both keep writing, and nothing
   for (const page of [ann, bob]) expect(await childrenOf(page, '/notes')).toHaveLength(120)
   const notices = async () => (await Promise.all([ann, bob].map((page) => page.evaluate(() => window.notices)))).flat()
   await expect
-    .poll(notices, { timeout: 20_000 })
+    .poll(notices)
     .toContainEqual(expect.stringMatching(/^NotKept: The signaling server .* has no more room for this ensemble/))
   const holder = (await inspect(ann)).voters
   expect((await inspectAll([ann, bob])).map(({ replica }) => replica)).toContain(holder[0])

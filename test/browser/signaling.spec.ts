@@ -144,9 +144,7 @@ test('no page notices that the server died; a member introduces a newcomer; the 
   expect(await childrenOf(c, '/')).toContain('without')
   // No browser may have a majority while another one is there, so two browsers have one vote.
   await settled([a, b, c], 1)
-  await expect
-    .poll(async () => (await inspect(c)).links.filter(({ state }) => state === 'open').length, { timeout: 15_000 })
-    .toBe(2)
+  await expect.poll(async () => (await inspect(c)).links.filter(({ state }) => state === 'open').length).toBe(2)
 
   // The restarted server knows no ensembles and lets no page begin one yet. Members tell it what
   // exists, and answer the newcomer.
@@ -194,7 +192,7 @@ test("two first pages and two servers create one ensemble; a creator's early dea
       window.tabkeeper.Keeper.open({ ensemble: 'late', signaling: [url as string], secret: word as string }),
     [urlOf(short), secret],
   ).catch(() => undefined)
-  await expect.poll(() => short.health.granted, { timeout: 15_000, intervals: [5] }).toBe(1)
+  await expect.poll(() => short.health.granted, { intervals: [5] }).toBe(1)
   await c.close()
   expect(await open(d, 'late', { signaling: [urlOf(short)], secret })).toBeLessThan(20_000)
   await d.evaluate(() => window.keeper.create('/founded').then(() => undefined))
@@ -210,9 +208,7 @@ test('without a server to grant ensemble creation, the page reports that and wai
   const [a, b] = (await browsers(2)) as [Page, Page]
   const opening = open(a, 'waiting', { signaling: [stock.url], secret })
   await expect
-    .poll(() => a.evaluate(() => window.notices?.filter((one) => one.startsWith('FounderNeeded')).length), {
-      timeout: 20_000,
-    })
+    .poll(() => a.evaluate(() => window.notices?.filter((one) => one.startsWith('FounderNeeded')).length))
     .toBe(1)
   await open(b, 'waiting', { signaling: [stock.url], secret, create: 'always' })
   await opening

@@ -16,7 +16,7 @@ async function voters(puppets: Puppets, ensemble: string, count: number, prepare
     tabs.push(tab)
   }
   await expect
-    .poll(async () => (await Promise.all(tabs.map(inspectPuppet))).map((one) => one.voters.length), { timeout: 20_000 })
+    .poll(async () => (await Promise.all(tabs.map(inspectPuppet))).map((one) => one.voters.length))
     .toEqual(tabs.map(() => count))
   return tabs
 }
@@ -95,7 +95,7 @@ test('full disk: a majority stops and reports it, loses no acked write, and resu
   console.log(`full: ${acked.length} writes of 60 kB were acknowledged, then ${code}`)
   expect(code).toMatch(/ConnectionLoss|SessionExpired/)
   // A page whose own log still accepts writes asks for another session, in vain.
-  for (const tab of tabs) await expect.poll(() => stateOf(tab), { timeout: 20_000 }).toMatch(/^(lost|connecting)$/)
+  for (const tab of tabs) await expect.poll(() => stateOf(tab)).toMatch(/^(lost|connecting)$/)
   // When two replicas have ended, nothing more is written, so the third one may never reach its own
   // limit.
   const full = (await Promise.all(tabs.map(toldOf))).filter((told) =>
@@ -122,7 +122,7 @@ test('site storage is cleared: each running tab reports it immediately and stops
   await session.send('Storage.clearDataForOrigin', { origin: puppets.origin, storageTypes: 'all' })
   // No page writes, so the replicas must notice it by themselves.
   for (const tab of tabs) {
-    await expect.poll(() => stateOf(tab), { timeout: 5_000 }).toBe('lost')
+    await expect.poll(() => stateOf(tab)).toBe('lost')
     expect(await toldOf(tab)).toContainEqual(expect.stringMatching(/^StorageFailed/))
   }
   // The browser gave the site new storage with new locks. This page keeps the old locks as long as
@@ -150,7 +150,7 @@ test('a voter whose database is deleted stops, reports it and rejoins as a new r
       request.onerror = () => reject(request.error)
     })
   }, replica)
-  await expect.poll(() => stateOf(second), { timeout: 5_000 }).toBe('lost')
+  await expect.poll(() => stateOf(second)).toBe('lost')
   expect(await toldOf(second)).toContainEqual(expect.stringMatching(/^StorageFailed/))
   await create(first, '/on')
   await second.page.evaluate(() => window.keeper.close())
@@ -159,7 +159,7 @@ test('a voter whose database is deleted stops, reports it and rejoins as a new r
   expect(again.replica).not.toBe(replica)
   expect(await childrenOf(second, '/')).toEqual(['kept', 'on', 'zookeeper'])
   await expect
-    .poll(async () => [...(await inspectPuppet(first)).voters].sort(), { timeout: 50_000 })
+    .poll(async () => [...(await inspectPuppet(first)).voters].sort())
     .toEqual((await Promise.all(tabs.map(inspectPuppet))).map((one) => one.replica).sort())
 })
 
@@ -180,9 +180,7 @@ test('a browser restored from a backup detects it, and does not vote until it ha
     const others = [await enter(elsewhere[0]), await enter(elsewhere[1])] as [Puppet, Puppet]
     const allVote = (tab: Puppet) =>
       expect
-        .poll(async () => (await Promise.all([tab, ...others].map(inspectPuppet))).map((one) => one.voters.length), {
-          timeout: 40_000,
-        })
+        .poll(async () => (await Promise.all([tab, ...others].map(inspectPuppet))).map((one) => one.voters.length))
         .toEqual([3, 3, 3])
     await allVote(here)
     const { replica } = await inspectPuppet(here)
@@ -203,7 +201,7 @@ test('a browser restored from a backup detects it, and does not vote until it ha
     const after = await enter(puppets)
     expect((await inspectPuppet(after)).replica).toBe(replica)
     await expect
-      .poll(() => toldOf(after), { timeout: 20_000 })
+      .poll(() => toldOf(after))
       .toContainEqual(expect.stringMatching(/^WentBackwards: .* has recorded more of this replica than its disk has/))
     expect(await childrenOf(after, '/')).toHaveLength(22)
     await allVote(after)

@@ -26,24 +26,22 @@ test('the examples of the talking guide work between three browsers, of which on
   await a.waitForTimeout(1500)
   await start(b, room)
   // Each page welcomes the other one.
-  await expect.poll(async () => (await printed(a)).sort(), { timeout: 10_000 }).toEqual(['hello', 'welcome'])
+  await expect.poll(async () => (await printed(a)).sort()).toEqual(['hello', 'welcome'])
   await expect.poll(() => printed(b)).toEqual(['welcome'])
 
   for (const page of [a, b, c]) await start(page, cursors)
   await a.mouse.move(10, 20)
   await b.mouse.move(30, 40)
-  await expect
-    .poll(async () => (await c.title()).split(' and ').sort(), { timeout: 10_000 })
-    .toEqual(['10, 20', '30, 40'])
+  await expect.poll(async () => (await c.title()).split(' and ').sort()).toEqual(['10, 20', '30, 40'])
 
   await start(a, offer)
   await start(c, call)
-  await expect.poll(() => printed(c), { timeout: 10_000 }).toEqual(['front door: image/png'])
+  await expect.poll(() => printed(c)).toEqual(['front door: image/png'])
 
   await crash(a)
-  await expect.poll(() => c.title(), { timeout: 10_000 }).toBe('30, 40')
+  await expect.poll(() => c.title()).toBe('30, 40')
   await b.close()
-  await expect.poll(() => c.title(), { timeout: 10_000 }).toBe('')
+  await expect.poll(() => c.title()).toBe('')
   await c.close()
   await server.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))

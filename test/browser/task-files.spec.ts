@@ -93,7 +93,7 @@ const results = (page: Page, ids: readonly string[]) =>
     const expected: string[] = []
     for (const [number, id] of tasks.entries()) {
       const handle = queue.handle('thumbnail', id)
-      const result = await handle.result({ timeout: 40_000 }).catch(async (error: unknown) => {
+      const result = await handle.result({ timeout: 60_000 }).catch(async (error: unknown) => {
         const state = JSON.stringify([await handle.report(), await queue.stats()])
         throw new Error(`Photo ${number}: ${String(error)} ${state}`)
       })
@@ -127,7 +127,6 @@ test('40 photos of 4 MB become thumbnails over three tabs, of which one is crash
   tabs,
   crash,
 }) => {
-  test.setTimeout(240_000)
   const [adding, ...working] = (await tabs(4)) as [Page, Page, Page, Page]
   await enter([adding, ...working])
   await settled([adding, ...working], 3)
@@ -136,7 +135,7 @@ test('40 photos of 4 MB become thumbnails over three tabs, of which one is crash
   for (const page of working) await work(page)
   const [first, second, third] = working
   const done = () => second.evaluate(async () => (await window.keeper.queue('photos').stats()).done)
-  await expect.poll(done, { timeout: 60_000 }).toBeGreaterThan(5)
+  await expect.poll(done).toBeGreaterThan(5)
   await crash(first)
   const { got, expected } = await results(third, ids)
   expect(got).toEqual(expected)

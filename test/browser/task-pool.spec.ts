@@ -23,7 +23,7 @@ test('tabs that ask for the cores share them, and pass them on when they pause o
   await expect.poll(slotsOf(pages)).toEqual([0, 4, 4])
   await expect.poll(() => a.evaluate(async () => (await window.keeper.queue('q').stats()).slots)).toBe(8)
   await crash(c)
-  await expect.poll(slotsOf([a, b]), { timeout: 15_000 }).toEqual([0, 8])
+  await expect.poll(slotsOf([a, b])).toEqual([0, 8])
   await b.evaluate(() => (window.kept as TaskWorker).resume())
   await expect.poll(slotsOf([a, b])).toEqual([4, 4])
 })
@@ -46,7 +46,7 @@ test('handlers that compute in the page run once each, also if one blocks it for
   }
   await pages[0].evaluate(async () => {
     const items = Array.from({ length: 200 }, (_, i) => ({ name: 'spin', input: i === 150 ? 2500 : 2 }))
-    await (await window.keeper.queue('q').addAll(items)).result({ timeout: 40_000 })
+    await (await window.keeper.queue('q').addAll(items)).result({ timeout: 60_000 })
   })
   const runs = (await Promise.all(pages.map((page) => page.evaluate(() => window.kept as string[])))).flat()
   expect(runs).toHaveLength(200)

@@ -29,7 +29,6 @@ test('2,000 tasks each end correctly and once, while a tab is crashed or opened 
   tabs,
   crash,
 }) => {
-  test.setTimeout(240_000)
   const [keepers, ...others] = (await tabs(5)) as [Page, ...Page[]]
   await open(keepers, 'churn')
   for (const page of others) await open(page, 'churn')

@@ -57,9 +57,7 @@ test('a page without a replica holds its session, ephemeral, watch and lock thro
   const others = members.filter((_, i) => i !== at) as [Page, Page]
 
   await crash(members[at] as Page)
-  await expect
-    .poll(async () => (await about(thin)).server, { timeout: 30_000 })
-    .toMatch(new RegExp(`^replica (?!${serving[at]?.replica}$)`))
+  await expect.poll(async () => (await about(thin)).server).toMatch(new RegExp(`^replica (?!${serving[at]?.replica}$)`))
   await thin.evaluate(() => window.keeper.setData('/thin', 'y').then(() => undefined))
   expect((await about(thin)).session).toBe(before.session)
   expect(await childrenOf(others[0], '/')).toContain('thin')
@@ -200,7 +198,7 @@ test('a page without a replica that is closed gives back the task that it runs, 
       const { state, crashes } = await handle.report()
       return { state, crashes }
     })
-  await expect.poll(report, { timeout: 30_000 }).toEqual({ state: 'waiting', crashes: 0 })
+  await expect.poll(report).toEqual({ state: 'waiting', crashes: 0 })
   await member.close()
 })
 
@@ -242,9 +240,9 @@ test('a client proves its identity by a key, and keeps its rights when the membe
   const { server } = await about(thin)
   const serving = await Promise.all(members.map(inspect))
   await crash(members.find((_, i) => server === `replica ${serving[i]?.replica}`) as Page)
-  await expect.poll(async () => (await about(thin)).server, { timeout: 30_000 }).not.toBe(server)
-  await expect.poll(() => write(thin), { timeout: 30_000 }).toBe('done')
-  await expect.poll(() => write(stranger), { timeout: 30_000 }).toBe('NoAuth')
+  await expect.poll(async () => (await about(thin)).server).not.toBe(server)
+  await expect.poll(() => write(thin)).toBe('done')
+  await expect.poll(() => write(stranger)).toBe('NoAuth')
 })
 
 test('the last message of a member reaches the client, which so learns that its session is over', async ({ tabs }) => {

@@ -35,7 +35,7 @@ test('the next photos do not wait for a friend whose browser has gone', async ({
   await run(1)
   // Both browsers keep files.
   const holders = () => ann.evaluate(async () => (await window.keeper.getChildren('/tk/holders')).children.length)
-  await expect.poll(holders, { timeout: 20_000 }).toBe(2)
+  await expect.poll(holders).toBe(2)
 
   await crash(bob)
   expect(await run(10)).toBeLessThan(5000)
@@ -47,8 +47,7 @@ test('a page that returns alone is told which device to open, and when the wait 
   await open(bob, 'plans', { ...shared(), device: '<b>Bob $& phone</b>' })
   const devices = (page: Page) =>
     page.evaluate(async () => Object.values((await window.keeper.inspect()).devices ?? {}).sort())
-  for (const page of [ann, bob])
-    await expect.poll(() => devices(page), { timeout: 10_000 }).toEqual(['<b>Bob $& phone</b>', "Ann's laptop"])
+  for (const page of [ann, bob]) await expect.poll(() => devices(page)).toEqual(['<b>Bob $& phone</b>', "Ann's laptop"])
 
   // Ann leaves first, so the vote is with Bob.
   await ann.reload()
@@ -58,7 +57,7 @@ test('a page that returns alone is told which device to open, and when the wait 
   const opened = open(ann, 'plans', { ...shared(), device: "Ann's laptop" })
   const notices = () => ann.evaluate(() => window.notices)
   await expect
-    .poll(notices, { timeout: 20_000 })
+    .poll(notices)
     .toContainEqual(expect.stringMatching(/^NoQuorum: This page waits for the page on <b>Bob \$& phone<\/b>[:,]/))
 
   await open(bob, 'plans', shared())
@@ -125,7 +124,7 @@ test("signing out on a group's last page is refused, naming the devices that dep
   await open(ann, 'diary', shared())
   await open(bob, 'diary', { ...shared(), device: "Bob's phone" })
   const devices = () => ann.evaluate(async () => Object.values((await window.keeper.inspect()).devices ?? {}))
-  await expect.poll(devices, { timeout: 10_000 }).toEqual(["Bob's phone"])
+  await expect.poll(devices).toEqual(["Bob's phone"])
   await bob.close()
   const refusal = await forget(ann, 'diary')
   expect(refusal).toMatch(/^BadArguments: .*Bob's phone could not continue without it/)

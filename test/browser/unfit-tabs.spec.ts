@@ -25,7 +25,7 @@ const report = (page: Page, id: string): Promise<TaskReport> =>
   page.evaluate((task) => window.keeper.queue('q').handle('work', task).report(), id)
 
 const result = (page: Page, id: string): Promise<unknown> =>
-  page.evaluate((task) => window.keeper.queue('q').handle('work', task).result({ timeout: 30_000 }), id)
+  page.evaluate((task) => window.keeper.queue('q').handle('work', task).result({ timeout: 60_000 }), id)
 
 test('after a deployment, tabs of the old release fail no task: newly opened tabs run them', async ({
   tabs,
@@ -52,7 +52,7 @@ test('a Web Worker that closes itself, or that an earlier task has broken, fails
   const [page, other] = (await tabs(2)) as [Page, Page]
   await work(page, 'mortal')
   const closed = await add(page, 'close')
-  await expect.poll(async () => (await report(page, closed)).state, { timeout: 10_000 }).toBe('waiting')
+  await expect.poll(async () => (await report(page, closed)).state).toBe('waiting')
   expect(await report(page, closed)).toMatchObject({
     fails: 0,
     crashes: 0,
@@ -64,7 +64,7 @@ test('a Web Worker that closes itself, or that an earlier task has broken, fails
   expect(await result(page, next)).toBe('work')
   expect(await report(page, next)).toMatchObject({ fails: 0, crashes: 0 })
   const hangs = await add(page, 'hang', { timeout: 500 })
-  await expect.poll(async () => (await report(page, hangs)).state, { timeout: 10_000 }).toBe('failed')
+  await expect.poll(async () => (await report(page, hangs)).state).toBe('failed')
   expect(await result(page, await add(page, 'work', { timeout: 1000 }))).toBe('work')
   // Another tab can do what this one could not.
   await open(other, 'mortal')

@@ -22,7 +22,6 @@ for (const release of RECENT_RELEASES) {
     openPage,
     server,
   }) => {
-    test.setTimeout(300_000)
     const acknowledged: string[][] = TABS.map(() => [])
     await context.exposeFunction('acknowledged', (tab: number, node: string) => {
       acknowledged[tab]?.push(node)
@@ -100,7 +99,7 @@ test('a later build upgrades the database: an open tab releases it, reports it, 
   )
   expect(upgraded).toBe('upgraded')
   await expect
-    .poll(() => page.evaluate(() => window.notices.join()), { timeout: 10_000, intervals: [50] })
+    .poll(() => page.evaluate(() => window.notices.join()), { intervals: [50] })
     .toContain('StorageFailed: another worker has taken over this log')
   const refusedWrite = await page.evaluate(() => window.keeper.create('/more', null).catch((error) => error.code))
   expect(refusedWrite).toMatch(/^(?:ConnectionLoss|SessionExpired)$/)
@@ -197,7 +196,6 @@ async function everybodyWrites(acknowledged: readonly string[][], tabs: readonly
   const before = acknowledged.map((nodes) => nodes.length)
   await expect
     .poll(() => Math.min(...tabs.map((tab) => (acknowledged[tab]?.length ?? 0) - (before[tab] ?? 0))), {
-      timeout: 30_000,
       intervals: [50],
     })
     .toBeGreaterThanOrEqual(20)
@@ -206,10 +204,7 @@ async function everybodyWrites(acknowledged: readonly string[][], tabs: readonly
 /** Waits until all are at one zxid, and checks that their trees are the same. */
 async function alike(pages: readonly Page[]): Promise<void> {
   await expect
-    .poll(async () => new Set((await inspectAll(pages)).map(({ zxid }) => zxid.applied)).size, {
-      timeout: 30_000,
-      intervals: [100],
-    })
+    .poll(async () => new Set((await inspectAll(pages)).map(({ zxid }) => zxid.applied)).size, { intervals: [100] })
     .toBe(1)
   expect(new Set((await inspectAll(pages)).map(({ digest }) => digest)).size).toBe(1)
 }
