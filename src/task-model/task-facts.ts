@@ -4,8 +4,7 @@
 import type { Zxid } from '../base/zxid.ts'
 import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
-import { callOf, hasDebounce } from './records/call-order.ts'
-import { hasFilesLabel } from './records/capabilities.ts'
+import { type Replacement, requiredLabels } from './records/capabilities.ts'
 import { lackedSpace } from './records/file-wait.ts'
 import { entryOf, isJobPart, JOB_OPEN } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
@@ -20,7 +19,9 @@ export interface TaskFacts {
   readonly id: string
   readonly state: RecordState
   readonly name: string
+  /** All labels that a worker must have, including the internal ones. */
   readonly requires: Labels
+  readonly replaced?: Replacement | undefined
   readonly priority: number
   /** The czxid of the batch from which the task was split, whose place in the queue it has. */
   readonly rank?: number | undefined
@@ -136,12 +137,12 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     id,
     state: record.state,
     name: record.name,
-    requires: record.requires,
+    requires: requiredLabels(record),
+    replaced: record.replaced,
     priority: record.priority,
     rank: record.rank,
     batchResults: entry.kind === 'batch' ? entry.owned : undefined,
-    // The nonce contains the sequence number of the `add` call.
-    call: callOf(record.nonce),
+    call: record.call ?? 0,
     group: record.group,
     affinity: record.affinity,
     files: files.length > 0 ? files.map(({ id, size }) => ({ id, size })) : undefined,
@@ -156,7 +157,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     dedup: record.dedup,
     attempt: record.attempt,
     hasBegun: record.attempt > (record.waitsAt ?? 0) && record.failure?.name !== JOB_OPEN,
-    joinsWhenDue: record.attempt === 0 && (record.runAt > 0 || (record.delay > 0 && !hasDebounce(record.nonce))),
+    joinsWhenDue: record.attempt === 0 && (record.runAt > 0 || (record.delay > 0 && !record.isDebounced)),
     incomplete: entry.kind === 'head' && entry.state.total === null ? entry.prefix : undefined,
     fails: record.fails,
     // `by` names the last run, as `<worker id>/<lease name>`.
@@ -168,7 +169,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     keptUntil: stat.ctime + record.retention,
     timeout: record.timeout,
     bytes: stat.dataLength,
-    keepsFiles: record.hasInput === true && hasFilesLabel(record.requires),
+    keepsFiles: record.hasInput === true && record.needs.includes('files'),
     version: stat.version,
     czxid: stat.czxid,
     mzxid: stat.mzxid,

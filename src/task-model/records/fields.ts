@@ -8,6 +8,15 @@ import { isLabels, type Labels } from '../names.ts'
 export const malformed = (what: string, cause?: unknown): KeeperError =>
   new KeeperError('MarshallingError', `malformed record in a queue: ${what}`, { cause })
 
+/** The stored fields that this release does not know. They are written back unchanged. */
+export type UnknownFields = Readonly<Record<string, unknown>> | undefined
+
+/** Returns the fields of `stored` whose keys are not `known`, or undefined if there are none. */
+export function unknownFields(stored: object, known: ReadonlySet<string>): UnknownFields {
+  if (Object.keys(stored).every((key) => known.has(key))) return undefined
+  return Object.fromEntries(Object.entries(stored).filter(([key]) => !known.has(key)))
+}
+
 /**
  * Validating accessors for the JSON fields of a record that another page wrote. All methods except
  * `isNull`, `has` and `any` throw a MarshallingError with the field's name if its value is invalid.

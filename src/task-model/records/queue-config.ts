@@ -226,18 +226,41 @@ export function checkConfig(config: QueueConfig): QueueConfig {
   }
 }
 
-/** `pausedFor` is the rest of a timed pause in milliseconds: see timed-pause.ts. */
-export const encodeConfig = (config: QueueConfig, pausedFor = 0): Uint8Array<ArrayBuffer> =>
-  utf8(JSON.stringify({ ...config, pausedFor: pausedFor || undefined }))
+/**
+ * Encodes the configuration that `change` has made of the `stored` one. Settings that the change
+ * does not name stay as they are stored, with the fields in them that this release does not know.
+ * `pausedFor` is the rest of a timed pause in milliseconds: see timed-pause.ts.
+ */
+export function encodeConfig(
+  config: QueueConfig,
+  change: ConfigChange,
+  stored: Uint8Array | null,
+  pausedFor: number,
+): Uint8Array<ArrayBuffer> {
+  const settings = parseSettings(stored)
+  for (const key of Object.keys(CONFIG) as (keyof QueueConfig)[]) {
+    // `config` lacks the stored settings if one of them is invalid.
+    if (key in change || config[key] === undefined) settings[key] = config[key]
+  }
+  return utf8(JSON.stringify({ ...settings, pausedFor: pausedFor || undefined }))
+}
+
+function parseSettings(bytes: Uint8Array | null): Record<string, unknown> {
+  if (bytes === null || bytes.length === 0) return {}
+  try {
+    return checkObject(JSON.parse(fromUtf8(bytes)), 'config')
+  } catch {
+    return {}
+  }
+}
 
 /**
  * Parses the stored configuration. Returns an empty configuration, which has no limits, if the data
  * is missing or invalid.
  */
 export function readConfig(bytes: Uint8Array | null): QueueConfig {
-  if (bytes === null || bytes.length === 0) return {}
   try {
-    return checkConfig(JSON.parse(fromUtf8(bytes)) as QueueConfig)
+    return checkConfig(parseSettings(bytes))
   } catch {
     return {}
   }

@@ -1,10 +1,9 @@
 // Decides how long a completed task retains its input, with which it can run again if the files of
 // its result become unreachable.
-import { LABELS_MAX } from '../names.ts'
 import { hasFiles } from '../values/value.ts'
-import { RERUN_LABEL } from './capabilities.ts'
-import { originOf } from './copy-terms.ts'
+import { hasSpaceForLabels, withNeed } from './capabilities.ts'
 import { entryOf, isJobPart } from './job-records.ts'
+import { originOf } from './nonce.ts'
 import type { TaskRecord } from './task-record.ts'
 
 /** Where one file of a result is stored. */
@@ -27,7 +26,7 @@ export function withNeededInput(
   places: readonly ResultPlace[],
   isInputOnlyHere = false,
 ): TaskRecord {
-  const { input, requires } = done
+  const { input } = done
   if (input === undefined) return done
   const entry = entryOf(id, done)
   const isSafe = ({ holders, isLasting = false }: ResultPlace): boolean => {
@@ -39,7 +38,5 @@ export function withNeededInput(
   const without = { ...done, input: undefined, near: undefined }
   if (places.every(isSafe)) return without
   if (entry.kind !== 'batch' || entry.owned === entry.range.count) return done
-  const marked = { ...requires, [RERUN_LABEL]: true }
-  // One place stays free for the label that `encodeRecord` may add.
-  return Object.keys(marked).length < LABELS_MAX ? { ...done, requires: marked } : without
+  return done.needs.includes('rerun') || hasSpaceForLabels(done) ? withNeed(done, 'rerun') : without
 }

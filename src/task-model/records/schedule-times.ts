@@ -116,8 +116,8 @@ function timeOf(argument: string, value: unknown): number {
  */
 export function replaceSchedule(added: Schedule, known: Schedule | null, now: number): Schedule {
   if (known === null) return added
-  const { cron, tz, every, next, last } = known
-  const replaced = { ...added, ...(last === undefined ? {} : { last }) }
+  const { cron, tz, every, next, last, unknown } = known
+  const replaced = { ...added, unknown, ...(last === undefined ? {} : { last }) }
   const wanted = added.start ?? 0
   // Schedules stored by older versions have no `start`. For those, assume that the start is
   // unchanged if `next` is a whole number of intervals after the new start.

@@ -1,6 +1,6 @@
 // Schedules add a task at recurring times. This file has their options and their stored format.
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
-import { Fields, malformed } from './fields.ts'
+import { Fields, malformed, type UnknownFields, unknownFields } from './fields.ts'
 import { decodeRecord, encodeRecord, type TaskRecord } from './task-record.ts'
 
 /**
@@ -62,14 +62,17 @@ export interface Schedule {
   readonly last?: string
   /** The stored form of the task to add. Each added task is a copy of it. */
   readonly template: TaskRecord
+  readonly unknown?: UnknownFields
 }
+
+const KNOWN = new Set(['v', 'cron', 'tz', 'every', 'missed', 'next', 'start', 'overlap', 'last'])
 
 /**
  * Encodes a schedule: four bytes with the header's length, the header in JSON, and the template
  * record.
  */
-export function encodeSchedule({ template, ...rest }: Schedule): Uint8Array<ArrayBuffer> {
-  const header = utf8(JSON.stringify({ v: 1, ...rest }))
+export function encodeSchedule({ template, unknown, ...rest }: Schedule): Uint8Array<ArrayBuffer> {
+  const header = utf8(JSON.stringify({ v: 1, ...rest, ...unknown }))
   const length = new Uint8Array(4)
   new DataView(length.buffer).setUint32(0, header.length)
   return concat([length, header, encodeRecord(template)])
@@ -94,6 +97,7 @@ export function readSchedule(bytes: Uint8Array | null): Schedule | null {
       ...(field.has('overlap') ? { overlap: field.oneOf('overlap', ['allow', 'skip']) } : {}),
       ...(field.has('last') ? { last: field.text('last') } : {}),
       template: decodeRecord(bytes.subarray(4 + length)),
+      unknown: unknownFields(header, KNOWN),
     }
   } catch {
     return null

@@ -5,13 +5,17 @@
  * this folder define parts of that record, and the records of workers, schedules and the queue's
  * configuration. Pages of mixed versions can share a queue; capabilities.ts keeps tasks away from
  * workers that are too old for them.
+ *
+ * Each record keeps the fields that this release does not know, so a new fact gets a new field. But
+ * releases up to 0.6 drop such fields, so no promise may depend on one until they are refused.
  */
+
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
-import type { Labels } from '../names.ts'
 import { isBeyondJson, storedText, type Value } from '../values/value.ts'
-import { requireValuesLabel } from './capabilities.ts'
+import { decodeRequirements, encodeRequirements, type Requirements } from './capabilities.ts'
 import { readFailure } from './failure.ts'
-import { Fields, malformed } from './fields.ts'
+import { Fields, malformed, type UnknownFields, unknownFields } from './fields.ts'
+import { type CallFields, decodeNonce, encodeNonce } from './nonce.ts'
 import type { RetryPolicy } from './retry-policy.ts'
 import type { UnfitWorker } from './unfit.ts'
 
@@ -69,15 +73,10 @@ export interface DoneBy {
 }
 
 /** Everything that is stored about a task. It stays in one znode until the task is deleted. */
-export interface TaskRecord {
+export interface TaskRecord extends CallFields, Requirements {
   readonly state: RecordState
   /** The name of the handler that runs the task. */
   readonly name: string
-  /**
-   * A random string from the page that adds the task, by which that page recognizes its own record
-   * after a lost reply. A trailing `+` marks that the page can read values other than plain JSON.
-   */
-  readonly nonce: string
   /** Tasks with lower numbers run first. */
   readonly priority: number
   /**
@@ -112,8 +111,6 @@ export interface TaskRecord {
   readonly ownTimeout?: number | undefined
   /** The czxid of the batch from which the task was split. The dispatcher orders the task by it. */
   readonly rank?: number | undefined
-  /** The labels that a worker must have to get the task. */
-  readonly requires: Labels
   /** Fair scheduling, concurrency limits and rate limits apply per group. '' is also a group. */
   readonly group: string
   /** When the first attempt may start, in milliseconds since 1970. If 0, `delay` applies. */
@@ -178,6 +175,7 @@ export interface TaskRecord {
    * The input, or the output once the task is done. Empty after a cancellation, unless `hasInput`.
    */
   readonly value: Value
+  readonly unknown?: UnknownFields
 }
 
 export const isTerminal = (record: { readonly state: RecordState }): boolean => record.state !== 'wait'
@@ -206,22 +204,18 @@ function readInput(fields: Fields): Value {
   return { kind, bytes: kind === 'bytes' ? Uint8Array.from(atob(text), (char) => char.charCodeAt(0)) : utf8(text) }
 }
 
-/**
- * Encodes a record: four bytes with the header's length, the header in JSON, and the value's bytes.
- */
-export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
+/** Returns the fields of the header that this release knows. It has every key for every record. */
+function headerOf(record: TaskRecord): object {
   const { value, after, log } = record
-  // If the input or the checkpoint is not plain JSON, require a label that marks the workers that
-  // can decode it.
   const isInputBeyond = record.state !== 'done' && isBeyondJson(value)
-  const requires = requireValuesLabel(record.requires, isInputBeyond || storedText(record.checkpoint) !== null)
+  const requires = encodeRequirements(record, isInputBeyond || storedText(record.checkpoint) !== null)
   // Fields are listed one by one, because object spread is much slower. Fields are omitted if every
   // version reads a missing one as the same default.
-  const header = {
+  return {
     v: 1,
     state: record.state,
     name: record.name,
-    nonce: record.nonce,
+    nonce: encodeNonce(record),
     priority: record.priority,
     delay: record.delay,
     attempt: record.attempt,
@@ -258,11 +252,22 @@ export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
     input: record.input && inputAsJson(record.input),
     value: value.kind,
   }
+}
+
+/**
+ * Encodes a record: four bytes with the header's length, the header in JSON, and the value's bytes.
+ */
+export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
+  const { unknown, value } = record
+  const header = unknown === undefined ? headerOf(record) : { ...headerOf(record), ...unknown }
   const headerBytes = utf8(JSON.stringify(header))
   const length = new Uint8Array(4)
   new DataView(length.buffer).setUint32(0, headerBytes.length)
   return concat([length, headerBytes, value.bytes])
 }
+
+/** The keys that `headerOf` writes. The first decoded record provides them. */
+let knownKeys: ReadonlySet<string> | undefined
 
 /**
  * Decodes and validates a record, which another page may have written. Throws a MarshallingError
@@ -283,12 +288,19 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
   const fields = new Fields(header as Readonly<Record<string, unknown>>)
   if (fields.count('v') !== 1) throw malformed('format')
   const retry = fields.fields('retry')
+  const nonce = decodeNonce(fields.text('nonce'))
+  const labels = decodeRequirements(fields.labels('requires'))
   // Fields are listed one by one here too. V8 gives an object that is built from several spreads a
   // slow representation, and so all its copies.
-  return {
+  const record: TaskRecord = {
     state: fields.oneOf('state', ['wait', 'done', 'failed', 'cancelled']),
     name: fields.text('name'),
-    nonce: fields.text('nonce'),
+    series: nonce.series,
+    call: nonce.call,
+    isDebounced: nonce.isDebounced,
+    waitsForCopy: nonce.waitsForCopy,
+    inputDigest: nonce.inputDigest,
+    readsValues: nonce.readsValues,
     priority: fields.integer('priority'),
     delay: fields.amount('delay'),
     attempt: fields.count('attempt'),
@@ -307,7 +319,10 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
     timeout: fields.amount('timeout'),
     ownTimeout: fields.has('ownTimeout') ? fields.amount('ownTimeout') : undefined,
     rank: fields.has('rank') ? fields.amount('rank') : undefined,
-    requires: fields.labels('requires'),
+    requires: labels.requires,
+    needs: labels.needs,
+    lacksInput: labels.lacksInput,
+    replaced: labels.replaced,
     group: fields.has('group') ? fields.text('group') : '',
     runAt: fields.has('runAt') ? fields.amount('runAt') : 0,
     expires: fields.has('expires') ? fields.amount('expires') : 0,
@@ -333,6 +348,9 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
     input: fields.has('input') ? readInput(fields.fields('input')) : undefined,
     value: { kind: fields.oneOf('value', ['none', 'json', 'bytes']), bytes: bytes.subarray(4 + length) },
   }
+  knownKeys ??= new Set(Object.keys(headerOf({ ...record, requires: {} })))
+  const unknown = unknownFields(header, knownKeys)
+  return unknown === undefined ? record : { ...record, unknown }
 }
 
 /** Like `decodeRecord`, but returns null for missing or invalid data. Callers ignore such nodes. */

@@ -1,7 +1,8 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { isLabels, type Labels } from '../names.ts'
-import { offerValuesLabel } from './capabilities.ts'
+import { offerCapabilities } from './capabilities.ts'
+import { type UnknownFields, unknownFields } from './fields.ts'
 
 const IDLE_CAUSES = ['offline', 'paused', 'hidden', 'stuck', 'loading', 'closing'] as const
 export type IdleCause = (typeof IDLE_CAUSES)[number]
@@ -39,7 +40,22 @@ export interface WorkerRecord {
   readonly crowded?: boolean | undefined
   /** The browser whose files it can read without a transfer. */
   readonly browser?: string | undefined
+  readonly unknown?: UnknownFields
 }
+
+const KNOWN = new Set([
+  'v',
+  'slots',
+  'idle',
+  'labels',
+  'names',
+  'edition',
+  'pace',
+  'speculative',
+  'silent',
+  'crowded',
+  'browser',
+])
 
 /**
  * A worker's recent timings in milliseconds. The dispatcher uses them to prefetch: to assign the
@@ -85,8 +101,8 @@ export const JOBS_KEPT = 4
 export const SLOTS_MAX = 1024
 
 /** Encodes the record, with added labels that tell the dispatcher what this version supports. */
-export const encodeWorker = (worker: WorkerRecord): Uint8Array<ArrayBuffer> =>
-  utf8(JSON.stringify({ v: 1, ...worker, labels: offerValuesLabel(worker.labels) }))
+export const encodeWorker = ({ unknown, ...worker }: WorkerRecord): Uint8Array<ArrayBuffer> =>
+  utf8(JSON.stringify({ v: 1, ...worker, labels: offerCapabilities(worker.labels), ...unknown }))
 
 /** Like `decodeWorker`, but treats invalid data as a worker that takes no tasks. */
 export function readWorker(bytes: Uint8Array | null): WorkerRecord {
@@ -116,6 +132,7 @@ export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
         ...(crowded === true ? { crowded } : {}),
         ...(typeof browser === 'string' ? { browser } : {}),
         ...readPace(pace),
+        unknown: unknownFields(read, KNOWN),
       }
     }
   } catch (cause) {
