@@ -84,16 +84,23 @@ export function withFileOf(input: unknown, failure: TaskFailure): TaskFailure {
 export const isFinal = (thrown: unknown): boolean =>
   isInstance(thrown, NonRetryable) || failureOf(thrown).name === 'NonRetryable'
 
+/** The name of the error for a full temporary folder, which is the device's problem. */
+export const TEMP_FOLDER_FULL = 'TempFolderFull'
+
+/** True if the library had no room for a temporary file, even if the handler wrapped that error. */
+export const lacksTempSpace = ({ name, cause, errors = [] }: TaskFailure): boolean =>
+  name === TEMP_FOLDER_FULL || (cause !== undefined && lacksTempSpace(cause)) || errors.some(lacksTempSpace)
+
 function toFailure(thrown: unknown, depth: number, budget: Budget): TaskFailure {
   budget.left -= FRAME
-  if (!isObject(thrown)) return { name: 'Error', message: cut(textOf(thrown), MESSAGE_MAX, budget) }
+  if (!isObject(thrown)) return { name: 'Error', message: cutMessage(textOf(thrown), budget) }
   const [message, code, cause] = [read(thrown, 'message'), read(thrown, 'code'), read(thrown, 'cause')]
   const isError = isInstance(thrown, Error)
   // If the object is not an error, its `name` may mean something else, such as a file name.
   const name = isError || typeof message === 'string' ? read(thrown, 'name') : undefined
   const failure = {
     name: cut(typeof name === 'string' && name !== '' ? name : 'Error', NAME_MAX, budget),
-    message: cut(isError || typeof message === 'string' ? textOf(message ?? '') : textOf(thrown), MESSAGE_MAX, budget),
+    message: cutMessage(isError || typeof message === 'string' ? textOf(message ?? '') : textOf(thrown), budget),
     ...(typeof code === 'string' ? { code: cut(code, NAME_MAX, budget) } : {}),
     // `|| 0` turns -0 into 0, because JSON cannot represent -0.
     ...(typeof code === 'number' && Number.isFinite(code) ? { code: code || 0 } : {}),
@@ -104,7 +111,7 @@ function toFailure(thrown: unknown, depth: number, budget: Budget): TaskFailure 
   return {
     ...failure,
     // An error without a message gets the messages of its inner errors.
-    message: failure.message === '' ? cut(errors.map(shortText).join('; '), MESSAGE_MAX, budget) : failure.message,
+    message: failure.message === '' ? cutMessage(errors.map(shortText).join('; '), budget) : failure.message,
     ...inner,
     ...(errors.length === 0 ? {} : { errors }),
   }
@@ -198,6 +205,20 @@ function cut(text: string, max: number, budget: Budget): string {
   budget.left -= part.length
   return part
 }
+
+/**
+ * Shortens a text to `max` characters by leaving out its middle, because programs such as ffmpeg
+ * print the reason for a failure last.
+ */
+export function withoutMiddle(text: string, max: number): string {
+  if (text.length <= max) return text
+  if (max < 1) return ''
+  const head = Math.floor(max / 2)
+  return `${text.slice(0, head)}…${text.slice(text.length - (max - head - 1))}`.toWellFormed()
+}
+
+const cutMessage = (text: string, budget: Budget): string =>
+  cut(withoutMiddle(text, Math.min(MESSAGE_MAX, budget.left)), MESSAGE_MAX, budget)
 
 /**
  * Parses a failure from a record that another page wrote. Throws a MarshallingError that names the
