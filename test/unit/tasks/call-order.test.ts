@@ -1,0 +1,122 @@
+// The tasks of an ordered group are stored in the order of the keeper's calls.
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { KeeperError } from '../../../src/base/errors.ts'
+import type { AddOptions } from '../../../src/task-model/task-types.ts'
+import { RELEASE_0_6, type Release, TODAY } from '../../simulation/tasks/releases.ts'
+import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
+
+let tabs: FileQueueTabs
+let here: OpenedPage
+beforeEach(async () => {
+  tabs = new FileQueueTabs()
+  tabs.isInLeadersProcess = true
+  here = await tabs.page()
+  await tabs.dispatch()
+  await tabs.until(here.queue.configure({ groups: { g: { ordered: true } } }))
+})
+afterEach(async () => {
+  vi.restoreAllMocks()
+  await tabs.close()
+  expect(tabs.problems).toEqual([])
+})
+
+const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
+const entry = (input: unknown, options: AddOptions = {}) => ({
+  name: 'send',
+  input,
+  options: { group: 'g', ...options },
+})
+const add = (input: unknown, options: AddOptions = {}) => here.another().add('send', input, { group: 'g', ...options })
+const save = (text: string) => add(text, { delay: 500, dedup: { key: 'draft', mode: 'debounce' } })
+
+/** Waits for the calls, and returns the inputs in the order in which they then run. */
+async function runs(...calls: Promise<unknown>[]): Promise<unknown[]> {
+  await tabs.until(Promise.all(calls))
+  const sent: unknown[] = []
+  const send = async (input: unknown) => sent.push(input instanceof Blob ? await input.text() : input)
+  await tabs.until(here.queue.worker({ send }))
+  await tabs.until(here.queue.drained())
+  return sent
+}
+
+test('known and repeated ids leave the others in order, over several transactions', async () => {
+  const change = (n: number) => entry({ n, text: 'x'.repeat(8000) }, { id: `change-${n}` })
+  await tabs.until(here.queue.addAll([change(0)]))
+  const sent = await runs(here.queue.addAll([...range(80), 3, 80, 80, 81].map(change)))
+  expect(sent.map((one) => (one as { n: number }).n)).toEqual(range(82))
+})
+
+test('a transaction that is repeated after a lost connection keeps its place', async () => {
+  await tabs.until(add('first'))
+  const multi = vi.spyOn(here.tab.client, 'multi')
+  multi.mockRejectedValueOnce(new KeeperError('ConnectionLoss'))
+  const calls = [add('plain'), add('guarded', { after: ['absent'] }).catch(() => null), add('last')]
+  expect(await runs(...calls)).toEqual(['first', 'plain', 'last'])
+})
+
+test("addAll keeps the order of its list, with an entry's dependencies before it", async () => {
+  const list = [
+    entry('create', { id: 'c' }),
+    entry(photo('attach'), { after: ['c'] }),
+    entry('sum', { after: ['b', 'a'] }),
+    entry('publish'),
+    entry('a', { id: 'a' }),
+    entry('b', { id: 'b' }),
+  ]
+  expect(await runs(here.queue.addAll(list), add('last'))).toEqual('create attach a b sum publish last'.split(' '))
+})
+
+test('debounced saves, files and plain tasks keep their order without being awaited', async () => {
+  const calls = [save('save 1'), save('save 2'), add(photo('file')), add('note'), add('sum', { dedup: { key: 's' } })]
+  expect(await runs(...calls, add('publish'))).toEqual(['save 2', 'file', 'note', 'sum', 'publish'])
+})
+
+test('a call that fails or is aborted holds up no later one', async () => {
+  const stop = new AbortController()
+  const failing = [add(photo(), { after: ['absent'] }), add('aborted', { signal: stop.signal })]
+  const codes = Promise.all(failing.map((call) => call.catch(({ code }) => code)))
+  stop.abort()
+  expect(await runs(add('last'))).toEqual(['last'])
+  expect(await codes).toEqual(['NoNode', 'Aborted'])
+})
+
+test('a call for another group finds the id and the key of a call that waits for its turn', async () => {
+  const dedup = { key: 'k' }
+  const calls = [
+    add(photo('file')),
+    add('held', { id: 'held', dedup }),
+    add('same id', { group: 'h', id: 'held' }),
+    add('same key', { group: 'h', dedup }),
+    add('next', { group: 'h', id: 'next', after: ['held'] }),
+    add(photo('last'), { group: 'h', after: ['next'] }),
+  ]
+  expect(await runs(...calls)).toEqual(['file', 'held', 'next', 'last'])
+})
+
+/** Adds 1,000 plain tasks on a slow line, and returns the virtual time and the transactions. */
+async function costOf(release: Release, group: string, ids: string | null = null) {
+  const { tab, queue } = await tabs.page({}, tabs.browser, release)
+  await tabs.until(queue.add('send', 'first', { group }))
+  tabs.lag = () => 50
+  const multi = vi.spyOn(tab.client, 'multi')
+  const began = tab.clock.now()
+  const list = range(1000).map((n) => entry(n, ids === null ? { group } : { group, id: ids + n }))
+  const ended = await tabs.until(queue.addAll(list).then(() => tab.clock.now()))
+  tabs.lag = () => 0
+  return { time: ended - began, transactions: multi.mock.calls.length }
+}
+
+test('1,000 plain tasks of an ordered group share one transaction, also if all ids are known', async () => {
+  const before = await costOf(RELEASE_0_6, 'g')
+  for (const ids of [null, 'a', 'a']) {
+    const cost = await costOf(TODAY, 'g', ids)
+    expect(cost.transactions).toBe(1)
+    if (ids === null) expect(cost.time).toBeLessThanOrEqual(2 * before.time)
+  }
+})
+
+test('plain tasks outside ordered groups are still pipelined', async () => {
+  const [before, today] = [await costOf(RELEASE_0_6, 'h'), await costOf(TODAY, 'h')]
+  expect(today.transactions).toBe(before.transactions)
+  expect(today.time).toBeLessThanOrEqual(before.time)
+})
