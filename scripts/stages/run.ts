@@ -31,7 +31,7 @@ function execute({ name, command, env, runner, lane }: Stage): Promise<{ status:
     PROGRESS_EVERY_MS,
   )
   const child = spawn(program, args, {
-    env: { ...process.env, ...env, BROWSER_TESTS: name },
+    env: { ...process.env, ...env, BROWSER_TESTS: name, TESTS_ALONE: lane === 'alone' ? '1' : undefined },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: lane === 'background' && HAS_AUTOGROUPS,
   })
@@ -84,9 +84,12 @@ export async function runStages(stages: readonly Stage[]): Promise<readonly Resu
     for (const queue of queues)
       for (let stage = queue.shift(); stage !== undefined; stage = queue.shift()) results.push(await run(stage))
   }
-  const ordinary = stages.filter(({ lane }) => lane === undefined)
-  const background = stages.filter(({ lane }) => lane === 'background')
-  await Promise.all([drain(ordinary, background), drain(ordinary), drain(background)])
-  await drain(stages.filter(({ lane }) => lane === 'alone'))
+  const queueOf = (lane: Stage['lane']): Stage[] => stages.filter((stage) => stage.lane === lane)
+  const ordinary = queueOf(undefined)
+  const background = queueOf('background')
+  const fillingIdleTime = drain(background)
+  await drain(queueOf('all-cores'))
+  await Promise.all([drain(ordinary, background), drain(ordinary), fillingIdleTime])
+  await drain(queueOf('alone'))
   return results
 }

@@ -11,11 +11,12 @@ export interface Stage {
   readonly runner?: Runner
   readonly env?: Readonly<Record<string, string | undefined>>
   /**
-   * By default, two stages run concurrently, because a browser test keeps about one core busy. One
-   * `background` stage runs beside them at the lowest priority, so it must have no deadline in real
-   * time. An `alone` stage runs when all others have ended.
+   * By default, two stages run concurrently, because a browser test keeps about one core busy.
+   * Before them, the stages that take `all-cores` run one at a time. One `background` stage uses the
+   * idle time of both phases at the lowest priority, so it must have no deadline in real time. An
+   * `alone` stage runs when all others have ended.
    */
-  readonly lane?: 'background' | 'alone'
+  readonly lane?: 'all-cores' | 'background' | 'alone'
 }
 
 type Work = Omit<Stage, 'name' | 'tier'>
@@ -23,12 +24,14 @@ type Work = Omit<Stage, 'name' | 'tier'>
 const npm = (script: string, ...args: string[]): Work => ({
   command: ['npm', 'run', '--silent', script, '--', ...args],
 })
-const vitest = (...args: string[]): Work => ({ command: ['npx', 'vitest', 'run', ...args], runner: 'vitest' })
+const npx = (...args: string[]): Work => ({ command: ['npx', ...args] })
+const vitest = (...args: string[]): Work => ({ ...npx('vitest', 'run', ...args), runner: 'vitest' })
 const browser = (...args: string[]): Work => ({ ...npm('test:browser', ...args), runner: 'playwright' })
 const sim = (...args: string[]): Work => ({ ...npm('sim', ...args), lane: 'background' })
 const seeds = (profile: string, range: string): Work => sim('--profile', profile, '--seeds', range)
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
 const space = (...args: string[]): Work => npm('test:nemesis', '--workload', 'space', ...args)
+const onAllCores = (work: Work): Work => ({ ...work, lane: 'all-cores' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
 /** `.ci/run` selects the headless shell for all other tests. This undoes that. */
 const inWholeBrowser = (work: Work): Work => ({ ...work, env: { TABKEEPER_CHROMIUM: undefined } })
@@ -57,27 +60,28 @@ const MUTANT_SAMPLE = [
 const ENGINE_STORIES = ['data', 'lock', 'task', 'closed', 'crashes', 'reloaded', 'goes', 'browser joins']
 
 const TEST: Readonly<Record<string, Work>> = {
-  unit: vitest('--project', 'quick*'),
-  check: npm('check'),
+  types: onAllCores(npx('tsc', '-b')),
+  lint: onAllCores(npx('biome', 'ci', '.')),
+  unit: onAllCores(vitest('--project', 'quick*')),
   smoke: browser('--grep', '@smoke'),
-  'sim-quick-zab': seeds('zab', '1-6'),
-  'sim-quick-tasks': seeds('tasks', '1-2'),
+  'sim-quick-zab': seeds('zab', '1-3'),
+  'sim-quick-tasks': seeds('tasks', '1-1'),
   'sim-quick-walk': seeds('walk', '1-200'),
 }
 
 const CI: Readonly<Record<string, Work>> = {
-  // This stage uses every core, so the stages that run beside it open few pages or none.
-  'unit-slow': vitest('--project', 'slow*'),
-  servers: vitest('--config', 'test/integration/servers/vitest.config.ts'),
-  zookeeper: npm('test:zookeeper', 'zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
-  'package-commands': npm('test:package', 'commands'),
-  'package-bundlers': npm('test:package'),
-  'package-node': npm('test:package', 'node-device'),
+  'unit-slow': onAllCores(vitest('--project', 'slow*')),
   'browser-1': shard(1),
   'browser-4': shard(4),
   'browser-2': shard(2),
   'browser-3': shard(3),
   engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES),
+  servers: vitest('--config', 'test/integration/servers/vitest.config.ts'),
+  zookeeper: npm('test:zookeeper', 'zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
+  'package-commands': npm('test:package', 'commands'),
+  'package-bundlers': npm('test:package'),
+  'package-tutorial': npm('test:package', 'tutorial'),
+  'package-node': npm('test:package', 'node-device'),
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
   'nemesis-jobs-space': space('--only', 'one,three'),
@@ -88,14 +92,15 @@ const CI: Readonly<Record<string, Work>> = {
   devices: alone(inWholeBrowser(npm('test:devices', 'homes'))),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
   'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
+  knip: { ...npx('knip'), lane: 'background' },
   mutants: sim('--mutations', '--mutation', MUTANT_SAMPLE.join(',')),
   'sim-exhaustive': sim('--exhaustive'),
   'sim-witness': seeds('witness', '1-30'),
   'sim-journal': seeds('journal', '1-30'),
-  'sim-zab': seeds('zab', '7-50'),
+  'sim-zab': seeds('zab', '4-50'),
   'sim-tree': seeds('tree', '1-20'),
   'sim-hostile': seeds('hostile', '1-10'),
-  'sim-tasks': seeds('tasks', '3-15'),
+  'sim-tasks': seeds('tasks', '2-15'),
   'sim-pool': seeds('pool', '1-20'),
   'sim-files': seeds('files', '1-10'),
   'sim-jobs': seeds('jobs', '1-3'),
@@ -110,7 +115,7 @@ const CI: Readonly<Record<string, Work>> = {
 const NIGHTLY: Readonly<Record<string, Work>> = {
   // Property tests explore new cases here.
   unit: { ...vitest(), env: { FRESH_SEEDS: '1' } },
-  browser: inWholeBrowser(browser('--grep', '@slow')),
+  browser: inWholeBrowser(browser('--grep', '@slow|@timed')),
   engines: npm('test:engines'),
   outbox: inWholeBrowser(npm('test:outbox')),
   package: npm('test:package', '--all'),
@@ -123,6 +128,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   'nemesis-firefox': nemesis(180, '--workload', 'jobs', '--engine', 'firefox'),
   'webkit-storage': npm('test:webkit', '--reloads', '200', '--aborts'),
   'nemesis-postgres': nemesis(120, '--store', 'postgres'),
+  'nemesis-pgbouncer': nemesis(60, '--store', 'pgbouncer'),
   'sim-coverage': sim('--coverage'),
   'sim-witness': manySeeds('witness', 5000),
   'sim-secret': manySeeds('secret', 2000),

@@ -10,11 +10,19 @@ test('CI runs every stage of npm test, and every profile of the simulator', () =
   for (const profile of HARNESSES) expect(commands).toContainEqual(expect.stringContaining(`--profile ${profile} `))
 })
 
+test('no stage that takes all cores runs beside a browser', () => {
+  const takesAllCores = /^npx (tsc|biome|vitest run --project)/
+  const stages = selectStages('ci', []).filter(({ command }) => takesAllCores.test(command.join(' ')))
+  expect(stages.map(({ name, lane }) => [name, lane])).toEqual(
+    ['types', 'lint', 'unit', 'unit-slow'].map((name) => [name, 'all-cores']),
+  )
+})
+
 test.each(['ci', 'nightly'] as const)('each stage of %s can be repeated alone', (tier) => {
   for (const name of names(tier, [])) expect(names(tier, [name])).toEqual([name])
 })
 
 test('a prefix selects a group of stages, and an unknown name is refused', () => {
   expect(names('nightly', ['mutants'])).toEqual(['mutants-all', 'mutants-exhaustive'])
-  expect(() => names('test', ['unit', 'mutants'])).toThrow(/no stage mutants\. Choose from: unit /)
+  expect(() => names('test', ['unit', 'mutants'])).toThrow(/no stage mutants\. Choose from: types /)
 })
