@@ -212,11 +212,12 @@ test('a keeper can be closed while it waits for the browser to reopen its storag
   const page = interruptedPage(async () => {
     throw new KeeperError('StorageFailed', 'not yet')
   })
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   page.interrupt()
-  await expect.poll(() => page.attempts(), { timeout: 10_000 }).toBe(3)
-  const began = performance.now()
+  await vi.dynamicImportSettled()
+  while (page.attempts() < 3) await vi.advanceTimersToNextTimerAsync()
+  // The timer of the next attempt never fires, so this would hang if it waited for that.
   await page.backing.close()
-  // The next pause would be 2 s long.
-  expect(performance.now() - began).toBeLessThan(1500)
+  expect(page.attempts()).toBe(3)
   expect(page.told).toEqual([])
 })

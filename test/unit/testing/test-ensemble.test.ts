@@ -15,14 +15,11 @@ afterEach(async () => {
 
 const two = async (): Promise<readonly [Keeper, Keeper]> => [await ensemble.open(), await ensemble.open()]
 
-test('a keeper is open within milliseconds, and what it writes is there for the others', async () => {
-  // The first one also loads code.
-  await ensemble.open()
-  const began = performance.now()
+test('a keeper opens without waiting for a timer, and what it writes is there for the others', async () => {
+  vi.useFakeTimers()
   const [here, there] = await two()
   await here.create('/greeting', 'Hello')
   const { data } = await there.getData('/greeting')
-  expect(performance.now() - began).toBeLessThan(2000)
   expect(new TextDecoder().decode(data ?? undefined)).toBe('Hello')
 })
 
