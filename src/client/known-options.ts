@@ -9,7 +9,7 @@ import { checkObject } from './arguments.ts'
 export type WrongNames<T> = { readonly [K in keyof T]-?: string }
 
 /** The unknown keys that were already reported, for each table of options. */
-const warned = new WeakMap<object, Set<string>>()
+let warned = new WeakMap<object, Set<string>>()
 /**
  * The most unknown keys that are reported for each table. A program may pass an object with many
  * unrelated properties as options.
@@ -45,8 +45,18 @@ function warnOfUnknown(known: Readonly<Record<string, string>>, key: string, at:
  * programs may rely on it.
  */
 export function warn(message: string): void {
+  const text = `tabkeeper: ${message}`
+  if (sink !== null) sink(text)
   // biome-ignore lint/style/noRestrictedGlobals: it is for the caller's author; nothing that is decided here depends on it
-  console.warn(`tabkeeper: ${message}`)
+  else console.warn(text)
+}
+
+let sink: ((text: string) => void) | null = null
+
+/** For tests: sends warnings to `to` instead of the console, and forgets the reported options. */
+export function setWarningSink(to: typeof sink): void {
+  sink = to
+  warned = new WeakMap()
 }
 
 /**

@@ -1,5 +1,6 @@
-import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 
 /** The kinds of options, each with values that must be refused. */
 const WRONG = {
@@ -55,9 +56,10 @@ export function testOptions<C>(
   subjects: Readonly<Record<string, Subject<C>>>,
   inside: (call: (context: C) => unknown) => Promise<unknown>,
 ): void {
-  const warn = vi.spyOn(console, 'warn')
-  beforeEach(() => void warn.mockReset().mockImplementation(() => undefined))
-  afterAll(() => warn.mockRestore())
+  let warn: ReturnType<typeof captureWarnings>
+  beforeEach(() => {
+    warn = captureWarnings()
+  })
   const outcome = async (call: Subject<C>['calls'][string], options: object): Promise<string> => {
     try {
       await inside((context) => call(options as never, context))

@@ -1,7 +1,8 @@
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { Cache, type CacheEvent } from '../../../src/recipes/cache.ts'
 import { keepPresent } from '../../../src/recipes/presence.ts'
 import { Services } from '../../../src/recipes/services.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { codeOf } from './lossy.ts'
 import { type Tab, Tabs } from './tabs.ts'
 
@@ -181,19 +182,15 @@ describe('a presence', () => {
   })
 
   test('warns when it waits for a persistent node, which no session will delete', async () => {
-    const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
-    try {
-      const page = await tabs.open()
-      await tabs.until(page.client.create('/mine'))
-      const presence = keepPresent(page, '/mine', 'a')
-      await tabs.pass(500)
-      expect(warn.mock.calls.flat()).toEqual([expect.stringMatching(/\/mine .*persistent/)])
-      await tabs.until(page.client.delete('/mine'))
-      await tabs.until((await tabs.until(presence)).close())
-      expect(warn).toHaveBeenCalledOnce()
-    } finally {
-      warn.mockRestore()
-    }
+    const warn = captureWarnings()
+    const page = await tabs.open()
+    await tabs.until(page.client.create('/mine'))
+    const presence = keepPresent(page, '/mine', 'a')
+    await tabs.pass(500)
+    expect(warn.mock.calls.flat()).toEqual([expect.stringMatching(/\/mine .*persistent/)])
+    await tabs.until(page.client.delete('/mine'))
+    await tabs.until((await tabs.until(presence)).close())
+    expect(warn).toHaveBeenCalledOnce()
   })
 })
 

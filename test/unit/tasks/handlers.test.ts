@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { QueueTabs } from './queue-tabs.ts'
 
 let tabs: QueueTabs
@@ -61,11 +62,10 @@ test.each([
   ['an object', {}],
   ['a Map', new Map()],
 ])('a worker without handlers opens with a warning: %s', async (_, handlers) => {
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  const warn = captureWarnings()
   const { queue } = await tabs.openQueue()
   await tabs.until(queue.worker(handlers as never))
   expect(warn.mock.calls).toEqual([[expect.stringContaining('no handlers')]])
-  warn.mockRestore()
 })
 
 test.each([

@@ -1,11 +1,12 @@
-import { beforeEach, expect, test, vi } from 'vitest'
+import { beforeEach, expect, test } from 'vitest'
 import { cases, fc } from '../../fixtures/fast-check.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { RELEASE_0_5 } from '../../simulation/tasks/releases.ts'
 import { play } from './model/player.ts'
 import { PROGRAM } from './model/programs.ts'
 
 // Programs resume jobs with another `shared`, which causes a warning.
-beforeEach(() => void vi.spyOn(console, 'warn').mockReturnValue())
+beforeEach(() => void captureWarnings())
 
 test('the queue does only what a plain model of the guides allows', { timeout: 1_800_000 }, async () => {
   const property = fc.asyncProperty(PROGRAM, async (program) => void expect(await play(program)).toEqual([]))

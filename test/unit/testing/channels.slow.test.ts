@@ -1,5 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { TestEnsemble } from '../../../src/testing/index.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 
 const ensemble = new TestEnsemble()
 afterEach(() => ensemble.close())
@@ -44,11 +45,10 @@ test('keepers of a test call functions of each other, and only those that were o
       return 'of the prototype'
     }
   }
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  const warn = captureWarnings()
   const offer = await here.services.offer('camera', new Camera(), { id: 'a' })
   await here.services.offer('disk', { files: { read: () => 1 } })
   expect(warn.mock.calls).toEqual([[expect.stringContaining('out secret:')], [expect.stringContaining('out read:')]])
-  warn.mockRestore()
   expect(await there.services.instances('camera')).toEqual([
     expect.objectContaining({ id: 'a', payload: { label: 'front' }, session: here.sessionId, functions: ['photo'] }),
   ])

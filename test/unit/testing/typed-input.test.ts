@@ -1,10 +1,10 @@
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, test } from 'vitest'
 import { checkOpenOptions } from '../../../src/keeper/options.ts'
 import { TestEnsemble } from '../../../src/testing/index.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 
 const ensemble = new TestEnsemble()
 afterEach(async () => {
-  vi.restoreAllMocks()
   await ensemble.close()
 })
 
@@ -28,7 +28,7 @@ test.each(['0 0 12 * * ?', '0 12 ? * 1', '@daily', '2099-02-01T09:00'])('the cro
 })
 
 test('a name that looks like another one gets a warning, and so does NaN in a cell', async () => {
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  const warn = captureWarnings()
   const keeper = await ensemble.open()
   checkOpenOptions({ ensemble: 'notes ' })
   keeper.channel('cafe\u0301')
