@@ -8,12 +8,11 @@ import { Writer } from './writer.ts'
 
 /**
  * The version of the *additions*: this library's extensions to ZooKeeper's client protocol.
- * docs/protocol.md describes each version.
+ * docs/protocol.md describes each version. Every release raises it, even without a new extension,
+ * so that a later server can refuse the clients of exactly the releases that it no longer serves.
  */
-export const ADDITIONS_VERSION = 3
-/**
- * The lowest version that clients and servers accept. It is the one that release 0.3 uses.
- */
+export const ADDITIONS_VERSION = 4
+/** The lowest version that clients and servers accept. Releases 0.3 to 0.6 all use it. */
 export const ADDITIONS_VERSION_MIN = 3
 
 /**
