@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSy
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { rolldown } from 'rolldown'
+import { type Plugin, rolldown } from 'rolldown'
 import { build } from 'vite'
 import commits from '../test/fixtures/releases/commits.json' with { type: 'json' }
 import { COMPATIBLE_RELEASES, RELEASES } from '../test/fixtures/releases/releases.ts'
@@ -41,6 +41,13 @@ async function buildPage(source: string, outDir: string): Promise<void> {
   })
 }
 
+/** Node starts no Web Worker, so its fixtures leave out their texts. */
+const withoutWorkerTexts: Plugin = {
+  name: 'without-worker-texts',
+  resolveId: (id: string) => (id.startsWith('virtual:worker/') ? `\0${id}` : null),
+  load: (id: string) => (id.startsWith('\0virtual:worker/') ? "export default ''" : null),
+}
+
 /** Bundles a module into one file. Packages with native code remain imports. */
 async function buildModule(
   source: string,
@@ -52,8 +59,15 @@ async function buildModule(
     cwd: source,
     input: entry,
     platform,
-    // Only `tabkeeper work` imports the page's entry point, and the fixtures serve as servers.
-    external: ['ws', 'classic-level', 'node-datachannel', 'pg', '../../index.ts'],
+    plugins: [withoutWorkerTexts],
+    // Of the commands, only `tabkeeper work` imports the page's entry point, and no test runs that.
+    external: [
+      'ws',
+      'classic-level',
+      'node-datachannel',
+      'pg',
+      ...(entry.endsWith('cli.ts') ? ['../../index.ts'] : []),
+    ],
     transform: { target: 'node20' },
   })
   await bundle.write({ file, format: 'es', minify: true, codeSplitting: false })
@@ -69,6 +83,19 @@ function examplesOf(commit: string): string {
   })
   return `${sections.join('\n\n')}\n`
 }
+
+/** The files that a simulated tab needs, each with the paths that it has had. */
+const TASK_PARTS = [
+  ['client/client'],
+  ['files/host'],
+  ['files/port'],
+  ['task-dispatcher/dispatcher', 'tasks/dispatcher/dispatcher'],
+  ['task-dispatcher/watch-queues', 'tasks/dispatcher/watch-queues'],
+  ['tasks/task-queue', 'tasks/queue/task-queue'],
+  ['task-worker/unfit-error', 'tasks/worker/unfit-error'],
+  ['testing/loaded-extras'],
+  ['task-dispatcher/leaders-dispatcher', 'tasks/dispatcher/leaders-dispatcher'],
+]
 
 const [named = ''] = process.argv.slice(2)
 const release = RELEASES.find((one) => one === named || named.startsWith(commits[one]))
@@ -87,20 +114,15 @@ try {
   await buildModule(source, 'src/node/cli.ts', join(into, 'cli.js'))
   const worker = 'src/cloudflare/index.ts'
   if (existsSync(join(source, worker))) await buildModule(source, worker, join(into, 'cloudflare.js'), 'browser')
+  if (existsSync(join(source, 'src/node/host/member-folder.ts'))) {
+    const member = "export { Keeper } from './src/index.ts'\nexport { nodeHost } from './src/node/index.ts'\n"
+    writeFileSync(join(source, 'member.ts'), member)
+    await buildModule(source, 'member.ts', join(into, 'node.js'))
+  }
   writeFileSync(join(into, 'examples.md'), examplesOf(commit))
   if (COMPATIBLE_RELEASES.includes(release)) {
-    const parts = [
-      'client/client',
-      'files/host',
-      'files/port',
-      'tasks/dispatcher/dispatcher',
-      'tasks/dispatcher/watch-queues',
-      existsSync(join(source, 'src/tasks/task-queue.ts')) ? 'tasks/task-queue' : 'tasks/queue/task-queue',
-      'tasks/worker/unfit-error',
-      ...(existsSync(join(source, 'src/testing/loaded-extras.ts'))
-        ? ['testing/loaded-extras', 'tasks/dispatcher/leaders-dispatcher']
-        : []),
-    ]
+    // Each part is in the first of its files that the release has.
+    const parts = TASK_PARTS.flatMap((files) => files.find((file) => existsSync(join(source, `src/${file}.ts`))) ?? [])
     writeFileSync(join(source, 'tasks.ts'), parts.map((part) => `export * from './src/${part}.ts'\n`).join(''))
     await buildModule(source, 'tasks.ts', join(into, 'tasks.js'))
   }

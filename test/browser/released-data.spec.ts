@@ -1,6 +1,8 @@
 // What a released build has stored opens with today's, and servers of recent releases work
 // together with today's pages.
+
 import { RECENT_RELEASES, RELEASES, type Release } from '../fixtures/releases/releases.ts'
+import { CONTINUED, continueAfter06, storeWith06 } from '../fixtures/releases/stored-by-0.6.ts'
 import { connected, overTcp } from '../integration/zookeeper/clients.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, loadRelease, open, settled } from './in-page.ts'
@@ -51,7 +53,8 @@ for (const release of RELEASES) {
   })
 }
 
-for (const release of RECENT_RELEASES) {
+// Release 0.4 was the first to store these.
+for (const release of RELEASES.slice(RELEASES.indexOf('0.4'))) {
   test(`an unfinished job, task files, a guest link and a remembered group of ${release} open in the current build`, async ({
     profile,
     browsers,
@@ -115,7 +118,9 @@ for (const release of RECENT_RELEASES) {
       doubled: Array.from({ length: 300 }, (_, n) => 2 * n),
     })
   })
+}
 
+for (const release of RECENT_RELEASES) {
   test(`pages and signaling servers of ${release} and of today take turns with one server log`, async ({
     browsers,
     servers,
@@ -138,7 +143,7 @@ for (const release of RECENT_RELEASES) {
       // An invitation moves the vote to the server.
       await page.evaluate(() => window.keeper.invitation())
       const { replica } = await inspect(page)
-      await expect.poll(async () => (await inspect(page)).voters, { timeout: 20_000 }).not.toContain(replica)
+      await expect.poll(async () => (await inspect(page)).voters).not.toContain(replica)
       await page.evaluate(
         (n) => window.keeper.create(`/turns/${n}`, null, { parents: true }).then(() => undefined),
         turn,
@@ -164,111 +169,127 @@ for (const release of RECENT_RELEASES) {
       await open(page, 'app', { signaling: [signal], secret })
       const args = ['gateway', ...LISTEN, '--data', servers.folder, '--ensemble', 'app', '--signal', signal]
       await servers.command(gatewayBuild, args, { TABKEEPER_SECRET: secret }).waitFor(GATEWAY_PORT)
-      await expect.poll(async () => (await inspect(page)).role, { timeout: 30_000 }).toBe('observing')
+      await expect.poll(async () => (await inspect(page)).role).toBe('observing')
       const result = await page.evaluate(async () => {
         const queue = window.keeper.queue('q')
         await queue.worker({ double: (n: unknown) => 2 * Number(n) })
-        return (await queue.add('double', 21)).result({ timeout: 20_000 })
+        return (await queue.add('double', 21)).result()
       })
       expect(result).toBe(42)
     })
   }
 }
 
-test('packed inputs and results of 0.5 open in the current build', async ({ profile }) => {
-  const [old] = (await profile.tabs(1)) as [Page]
-  await open(await loadRelease(old, '0.5'), 'app')
-  const storedFiles = await old.evaluate(async () => {
-    const queue = window.keeper.queue('q')
-    const photos = Array.from({ length: 200 }, (_, n) => new File([`photo ${n}`], `${n}.jpg`))
-    const worker = await queue.worker({ label: (photo: File) => new Blob([photo.name, ': ', photo]) })
-    await (await queue.map('label', photos, { id: 'finished' })).result()
-    await worker.close()
-    await (await queue.map('label', photos, { id: 'waiting' })).added
-    return (await window.keeper.getChildren('/tk/files')).children.length
-  })
-  // Without packs, either job alone would have 200 files.
-  expect(storedFiles).toBeGreaterThan(0)
-  expect(storedFiles).toBeLessThan(200)
-  await profile.restart()
-
-  const [today] = (await profile.tabs(1)) as [Page]
-  await open(today, 'app')
-  const found = await today.evaluate(async () => {
-    const queue = window.keeper.queue('q')
-    let runs = 0
-    await queue.worker({
-      label(photo: File) {
-        runs += 1
-        return new Blob([photo.name, ': ', photo])
-      },
+for (const release of RECENT_RELEASES) {
+  test(`packed inputs and results of ${release} open in the current build`, async ({ profile }) => {
+    const [old] = (await profile.tabs(1)) as [Page]
+    await open(await loadRelease(old, release), 'app')
+    const storedFiles = await old.evaluate(async () => {
+      const queue = window.keeper.queue('q')
+      const photos = Array.from({ length: 200 }, (_, n) => new File([`photo ${n}`], `${n}.jpg`))
+      const worker = await queue.worker({ label: (photo: File) => new Blob([photo.name, ': ', photo]) })
+      await (await queue.map('label', photos, { id: 'finished' })).result()
+      await worker.close()
+      await (await queue.map('label', photos, { id: 'waiting' })).added
+      return (await window.keeper.getChildren('/tk/files')).children.length
     })
-    const textsOf = async (id: string): Promise<string[]> => {
-      const labels = (await (await queue.job(id))?.result()) as Blob[]
-      return Promise.all(labels.map((label) => label.text()))
-    }
-    return { finished: await textsOf('finished'), waiting: await textsOf('waiting'), runs }
-  })
-  const labels = Array.from({ length: 200 }, (_, n) => `${n}.jpg: photo ${n}`)
-  expect(found).toEqual({ finished: labels, waiting: labels, runs: 200 })
-})
+    // Without packs, either job alone would have 200 files.
+    expect(storedFiles).toBeGreaterThan(0)
+    expect(storedFiles).toBeLessThan(200)
+    await profile.restart()
 
-test('a job of 0.5 recognizes its inputs by their digests, before and after it runs', async ({ profile }) => {
-  /** Adds a job with inputs of every kind. Returns `added`, or the code of the error. */
-  const add = (page: Page, lastInput: string): Promise<string> =>
-    page.evaluate(async (last) => {
-      const kinds = [null, { a: [1, '1'] }, new Map([[1, 2]]), new Float32Array([1.5]), new File(['x'], 'x.jpg')]
-      try {
-        const job = await window.keeper.queue('q').map('one', [...kinds, ...Array(50).keys(), last], { id: 'known' })
-        await job.added
-        return 'added'
-      } catch (error) {
-        return (error as { code: string }).code
+    const [today] = (await profile.tabs(1)) as [Page]
+    await open(today, 'app')
+    const found = await today.evaluate(async () => {
+      const queue = window.keeper.queue('q')
+      let runs = 0
+      await queue.worker({
+        label(photo: File) {
+          runs += 1
+          return new Blob([photo.name, ': ', photo])
+        },
+      })
+      const textsOf = async (id: string): Promise<string[]> => {
+        const labels = (await (await queue.job(id))?.result()) as Blob[]
+        return Promise.all(labels.map((label) => label.text()))
       }
-    }, lastInput)
+      return { finished: await textsOf('finished'), waiting: await textsOf('waiting'), runs }
+    })
+    const labels = Array.from({ length: 200 }, (_, n) => `${n}.jpg: photo ${n}`)
+    expect(found).toEqual({ finished: labels, waiting: labels, runs: 200 })
+  })
+
+  test(`a job of ${release} recognizes its inputs by their digests, before and after it runs`, async ({ profile }) => {
+    /** Adds a job with inputs of every kind. Returns `added`, or the code of the error. */
+    const add = (page: Page, lastInput: string): Promise<string> =>
+      page.evaluate(async (last) => {
+        const kinds = [null, { a: [1, '1'] }, new Map([[1, 2]]), new Float32Array([1.5]), new File(['x'], 'x.jpg')]
+        try {
+          const job = await window.keeper.queue('q').map('one', [...kinds, ...Array(50).keys(), last], { id: 'known' })
+          await job.added
+          return 'added'
+        } catch (error) {
+          return (error as { code: string }).code
+        }
+      }, lastInput)
+    const [old] = (await profile.tabs(1)) as [Page]
+    await open(await loadRelease(old, release), 'app')
+    expect(await add(old, 'same')).toBe('added')
+    await profile.restart()
+
+    const [today] = (await profile.tabs(1)) as [Page]
+    await open(today, 'app')
+    expect([await add(today, 'other'), await add(today, 'same')]).toEqual(['NodeExists', 'added'])
+    const results = await today.evaluate(async () => {
+      const queue = window.keeper.queue('q')
+      await queue.worker({ one: () => 1 })
+      return (await queue.job('known'))?.result()
+    })
+    expect(results).toEqual(Array(56).fill(1))
+    expect([await add(today, 'other'), await add(today, 'same')]).toEqual(['NodeExists', 'added'])
+  })
+
+  test(`a named link of ${release} keeps its terms, admits a guest of ${release}, and can be revoked`, async ({
+    profile,
+    browsers,
+    servers,
+  }) => {
+    const options = { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) }
+    const [old] = (await profile.tabs(1)) as [Page]
+    await open(await loadRelease(old, release), 'app', options)
+    const link = await old.evaluate(() =>
+      window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['double'], name: 'library', expires: 3_600_000 }),
+    )
+    const listed = await old.evaluate(() => window.keeper.guestLinks())
+    expect(listed).toMatchObject([{ name: 'library', expiresAt: expect.anything() }])
+    await profile.restart()
+
+    const [today] = (await profile.tabs(1)) as [Page]
+    await open(today, 'app', options)
+    expect(await today.evaluate(() => window.keeper.guestLinks())).toMatchObject([...listed])
+    await today.evaluate(async () => void (await window.keeper.queue('q').serveGuests()))
+    const [guest] = (await browsers(1)) as [Page]
+    await loadRelease(guest, release)
+    const work = await guest.evaluateHandle(
+      (text) => window.tabkeeper.workFor(text, { double: (n: number) => 2 * n }),
+      link,
+    )
+    expect(await today.evaluate(async () => (await window.keeper.queue('q').add('double', 21)).result())).toBe(42)
+    await today.evaluate((id) => window.keeper.revoke(id), listed[0]?.id ?? '')
+    expect(await work.evaluate(({ ended }) => ended)).toBe('revoked')
+  })
+}
+
+test('spilled results, the ledger of a job and a stopped group of 0.6 open in the current build', async ({
+  profile,
+}) => {
+  const keeperOf = (page: Page) => page.evaluateHandle(() => window.keeper)
   const [old] = (await profile.tabs(1)) as [Page]
-  await open(await loadRelease(old, '0.5'), 'app')
-  expect(await add(old, 'same')).toBe('added')
+  await open(await loadRelease(old, '0.6'), 'app')
+  expect((await (await keeperOf(old)).evaluate(storeWith06)).files).toBeGreaterThan(0)
   await profile.restart()
 
   const [today] = (await profile.tabs(1)) as [Page]
   await open(today, 'app')
-  expect([await add(today, 'other'), await add(today, 'same')]).toEqual(['NodeExists', 'added'])
-  const results = await today.evaluate(async () => {
-    const queue = window.keeper.queue('q')
-    await queue.worker({ one: () => 1 })
-    return (await queue.job('known'))?.result()
-  })
-  expect(results).toEqual(Array(56).fill(1))
-  expect([await add(today, 'other'), await add(today, 'same')]).toEqual(['NodeExists', 'added'])
-})
-
-test('a named link of 0.5 keeps its terms, admits a guest of 0.5, and can be revoked', async ({
-  profile,
-  browsers,
-  servers,
-}) => {
-  const options = { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) }
-  const [old] = (await profile.tabs(1)) as [Page]
-  await open(await loadRelease(old, '0.5'), 'app', options)
-  const link = await old.evaluate(() =>
-    window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['double'], name: 'library', expires: 3_600_000 }),
-  )
-  const listed = await old.evaluate(() => window.keeper.guestLinks())
-  expect(listed).toMatchObject([{ name: 'library', expiresAt: expect.anything() }])
-  await profile.restart()
-
-  const [today] = (await profile.tabs(1)) as [Page]
-  await open(today, 'app', options)
-  expect(await today.evaluate(() => window.keeper.guestLinks())).toMatchObject([...listed])
-  await today.evaluate(async () => void (await window.keeper.queue('q').serveGuests()))
-  const [guest] = (await browsers(1)) as [Page]
-  await loadRelease(guest, '0.5')
-  const work = await guest.evaluateHandle(
-    (text) => window.tabkeeper.workFor(text, { double: (n: number) => 2 * n }),
-    link,
-  )
-  expect(await today.evaluate(async () => (await window.keeper.queue('q').add('double', 21)).result())).toBe(42)
-  await today.evaluate((id) => window.keeper.revoke(id), listed[0]?.id ?? '')
-  expect(await work.evaluate(({ ended }) => ended)).toBe('revoked')
+  expect(await (await keeperOf(today)).evaluate(continueAfter06)).toEqual(CONTINUED)
 })

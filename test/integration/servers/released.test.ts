@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { APPEND } from '../../../src/base/server-log-protocol.ts'
 import { CLI } from '../../fixtures/prebuilt.ts'
 import { exampleOf } from '../../fixtures/releases/examples.ts'
-import { cliOf, RECENT_RELEASES } from '../../fixtures/releases/releases.ts'
+import { cliOf, RELEASES } from '../../fixtures/releases/releases.ts'
 import { Client, hex, SNAPSHOT } from './client.ts'
 import { healthAt, LevelHost, PostgresHost } from './hosts.ts'
 import { startNginx } from './nginx.ts'
@@ -17,7 +17,8 @@ const ask = async (url: string, route: string, message: object) => (await Client
 const announcesIce = async (url: string): Promise<boolean> =>
   'ice' in (await ask(url, hex(), { type: 'ping', links: true }))
 
-describe.each(RECENT_RELEASES)('release %s', (release) => {
+// Release 0.4 was the first with all three stores.
+describe.each(RELEASES.slice(RELEASES.indexOf('0.4')))('release %s', (release) => {
   const releasedCli = [cliOf(release)]
   const hasIce = release !== '0.4'
 
