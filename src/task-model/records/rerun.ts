@@ -2,7 +2,7 @@
 // its result become unreachable.
 import { hasFiles } from '../values/value.ts'
 import { hasSpaceForLabels, withNeed } from './capabilities.ts'
-import { entryOf, isJobPart } from './job-records.ts'
+import { entryOf, isJobPart, type QueueEntry } from './job-records.ts'
 import { originOf } from './nonce.ts'
 import type { TaskRecord } from './task-record.ts'
 
@@ -13,30 +13,24 @@ export interface ResultPlace {
   readonly isLasting?: boolean
 }
 
+export const withoutInput = (done: TaskRecord): TaskRecord => ({ ...done, input: undefined, near: undefined })
+
+/** False for a batch without space for the label with which it keeps its input after a split. */
+export const canKeepInput = (entry: QueueEntry, record: TaskRecord): boolean =>
+  entry.kind !== 'batch' || record.needs.includes('rerun') || hasSpaceForLabels(record)
+
 /**
  * Takes a completed record that has its input, and returns it without the input unless that is
- * still needed. An item needs it until each file of its result is in two browsers. The adding
- * browser alone suffices if `isInputOnlyHere`, because the input would be lost with the result. A
- * task outside a job needs it unless a gateway has the files, or the adding browser does and the
- * input takes space.
+ * still needed. It is needed until each file of the result is in two browsers. A task outside a job
+ * keeps it even then, unless a gateway has the files, or the adding browser does and the input
+ * takes space.
  */
-export function withNeededInput(
-  id: string,
-  done: TaskRecord,
-  places: readonly ResultPlace[],
-  isInputOnlyHere = false,
-): TaskRecord {
+export function withNeededInput(id: string, done: TaskRecord, places: readonly ResultPlace[]): TaskRecord {
   const { input } = done
   if (input === undefined) return done
   const entry = entryOf(id, done)
-  const isSafe = ({ holders, isLasting = false }: ResultPlace): boolean => {
-    const isAtOrigin = holders.includes(originOf(done) ?? '')
-    return isJobPart(entry)
-      ? (isAtOrigin && isInputOnlyHere) || holders.length > 1
-      : isLasting || (isAtOrigin && hasFiles(input))
-  }
-  const without = { ...done, input: undefined, near: undefined }
-  if (places.every(isSafe)) return without
-  if (entry.kind !== 'batch' || entry.owned === entry.range.count) return done
-  return done.needs.includes('rerun') || hasSpaceForLabels(done) ? withNeed(done, 'rerun') : without
+  const isSafe = ({ holders, isLasting = false }: ResultPlace): boolean =>
+    holders.length > 1 && (isJobPart(entry) || isLasting || (holders.includes(originOf(done) ?? '') && hasFiles(input)))
+  if (places.every(isSafe)) return withoutInput(done)
+  return entry.kind === 'batch' && entry.owned < entry.range.count ? withNeed(done, 'rerun') : done
 }
