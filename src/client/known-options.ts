@@ -53,10 +53,11 @@ export function warn(message: string): void {
 
 let sink: ((text: string) => void) | null = null
 
-/** For tests: sends warnings to `to` instead of the console, and forgets the reported options. */
+/** For tests: sends warnings to `to` instead of the console, and lets each appear once again. */
 export function setWarningSink(to: typeof sink): void {
   sink = to
   warned = new WeakMap()
+  given.clear()
 }
 
 /**
