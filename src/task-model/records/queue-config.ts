@@ -46,7 +46,8 @@ export interface GroupLimits {
   readonly ordered?: boolean
   /**
    * Holds the tasks behind a failed one until that is retried or deleted. The queue keeps the
-   * failed task regardless of `keepFailed` and `keepFor`. Requires `ordered`.
+   * failed task regardless of `keepFailed` and `keepFor`. A failed task whose deduplication key a
+   * newer task holds stops nothing. Requires `ordered`.
    *
    * @defaultValue false
    */
