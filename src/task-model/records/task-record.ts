@@ -145,6 +145,10 @@ export interface TaskRecord extends CallFields, Requirements {
    * assign it to them again. Omitted if there are none.
    */
   readonly unfit?: readonly UnfitWorker[] | undefined
+  /** True if the task's runner may have caused its last failure, so that it gets an unused one. */
+  readonly needsNewRunner?: true | undefined
+  /** The value of `attempt` while that attempt waits for `context.setup`. Only reports use it. */
+  readonly loadingAt?: number | undefined
   /** The run that wrote this state, as `<worker id>/<lease name>`, or null. */
   readonly by: string | null
   /** Who has completed this task of a job. */
@@ -199,6 +203,12 @@ const readDoneBy = (fields: Fields): DoneBy => ({
   isGuest: fields.any('isGuest') === true,
 })
 
+const readUnfit = (fields: Fields): UnfitWorker => ({
+  worker: fields.text('worker'),
+  why: fields.text('why'),
+  isLasting: fields.any('isLasting') === true || undefined,
+})
+
 function readInput(fields: Fields): Value {
   const [kind, text] = [fields.oneOf('kind', ['none', 'json', 'bytes']), fields.text('text')]
   return { kind, bytes: kind === 'bytes' ? Uint8Array.from(atob(text), (char) => char.charCodeAt(0)) : utf8(text) }
@@ -243,6 +253,8 @@ function headerOf(record: TaskRecord): object {
     log: log.length > 0 ? log : undefined,
     failure: record.failure,
     unfit: record.unfit,
+    needsNewRunner: record.needsNewRunner,
+    loadingAt: record.loadingAt,
     by: record.by,
     doneBy: record.doneBy,
     readsPacks: record.readsPacks,
@@ -336,9 +348,9 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
     checkpoint: fields.any('checkpoint'),
     log: fields.has('log') ? fields.texts('log') : [],
     failure: fields.isNull('failure') ? null : readFailure(fields.fields('failure')),
-    unfit: fields.has('unfit')
-      ? fields.list('unfit').map((one) => ({ worker: one.text('worker'), why: one.text('why') }))
-      : undefined,
+    unfit: fields.has('unfit') ? fields.list('unfit').map(readUnfit) : undefined,
+    needsNewRunner: fields.any('needsNewRunner') === true || undefined,
+    loadingAt: fields.has('loadingAt') ? fields.count('loadingAt') : undefined,
     by: fields.isNull('by') ? null : fields.text('by'),
     doneBy: fields.has('doneBy') ? readDoneBy(fields.fields('doneBy')) : undefined,
     readsPacks: fields.any('readsPacks') === true || undefined,

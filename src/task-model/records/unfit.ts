@@ -23,6 +23,8 @@ export interface UnfitWorker {
   readonly worker: string
   /** A human-readable reason; '' if the reasons together would exceed TEXT_MAX. */
   readonly why: string
+  /** True if the task's `setup` has been failing at that worker for so long that it may fail. */
+  readonly isLasting?: true | undefined
 }
 
 /** The maximum number of workers in a record. Beyond that, the oldest entries are dropped. */
@@ -68,13 +70,14 @@ export const isUnfit = (
   unfit.some(({ worker }) => worker === wid || worker === thisEdition(wid, offer) || worker === lostGuest(wid)) ||
   (isGuest(offer) && isKeptFromGuests(unfit))
 
-const widOf = (worker: string): string => worker.split('~', 1)[0] as string
+export const widOf = (worker: string): string => worker.split('~', 1)[0] as string
 
 /** Returns the record's new `unfit` and `delay` after this worker has returned the task. */
 export function withUnfit(
   { unfit = [], delay }: Pick<TaskRecord, 'unfit' | 'delay'>,
-  { worker, why }: UnfitWorker,
+  added: UnfitWorker,
 ): Required<Pick<TaskRecord, 'unfit' | 'delay'>> {
+  const { worker } = added
   const others = unfit.filter((known) => widOf(known.worker) !== widOf(worker))
   // Normally the list keeps the task away from unfit workers, so the task needs no delay. In two
   // cases it does not, and only a backoff prevents a busy loop: this worker got the task although
@@ -82,10 +85,10 @@ export function withUnfit(
   // again.
   const mustWait = unfit.some((known) => known.worker === worker) || others.length >= WORKERS_MAX
   let left = TEXT_MAX
-  const latestFirst = [{ worker, why }, ...others.toReversed()].slice(0, WORKERS_MAX).map((one) => {
+  const latestFirst = [added, ...others.toReversed()].slice(0, WORKERS_MAX).map((one) => {
     const text = one.why.slice(0, Math.min(WHY_MAX, left)).toWellFormed()
     left -= text.length
-    return { worker: one.worker, why: text }
+    return { ...one, why: text }
   })
   return {
     unfit: latestFirst.toReversed(),

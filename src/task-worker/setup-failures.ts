@@ -1,0 +1,59 @@
+// Measures for how long each `context.setup` has been failing at one worker.
+
+/** A setup that still fails after this many milliseconds is *lasting*. */
+export const SETUP_PATIENCE = 30_000
+/**
+ * A failure that comes this many milliseconds after the previous one begins a new count. It is
+ * longer than the worker's longest backoff.
+ */
+const FORGET_AFTER = 600_000
+
+/** The run in which a setup has failed. */
+export interface SetupRun {
+  /** Identifies the job and the handler. */
+  readonly scope: string
+  readonly beganAt: number
+  /** The worker's edition when the run began. A failed setup is loaded again in each edition. */
+  readonly edition: number
+}
+
+export interface SetupVerdict {
+  /** Milliseconds since the first failure. */
+  readonly age: number
+  readonly isLasting: boolean
+  /** True if this run has tried to load, and false if it may have got an earlier run's error. */
+  readonly hasTried: boolean
+}
+
+interface Failing {
+  readonly since: number
+  /** The first run that failed in the latest edition, and when it did so. */
+  readonly run: SetupRun
+  readonly failedAt: number
+}
+
+export class SetupFailures {
+  /** The failing setups by scope and key, the one that has failed most recently last. */
+  readonly #all = new Map<string, Failing>()
+
+  add(run: SetupRun, key: string, now: number): SetupVerdict {
+    for (const [id, { failedAt }] of this.#all) {
+      if (run.beganAt - failedAt < FORGET_AFTER) break
+      this.#all.delete(id)
+    }
+    const id = `${run.scope}\n${key}`
+    let failing = this.#all.get(id)
+    if (failing === undefined || run.edition > failing.run.edition) {
+      failing = { since: failing?.since ?? now, run, failedAt: now }
+      this.#all.delete(id)
+      this.#all.set(id, failing)
+    }
+    const { since, run: first } = failing
+    return { age: now - since, isLasting: first.beganAt - since >= SETUP_PATIENCE, hasTried: first === run }
+  }
+
+  /** Records that a run has loaded its values. */
+  clear(scope: string): void {
+    for (const [id, { run }] of this.#all) if (run.scope === scope) this.#all.delete(id)
+  }
+}
