@@ -17,8 +17,8 @@ export interface SignalWorkerOptions<Env = WorkerEnvironment> {
   /**
    * Decides whether a request may connect, after its origin and token were accepted. Return `true`
    * or an {@link Authorization} with an owner or a quota to accept it. Any other result refuses it,
-   * and so does an error. `route` is the result of {@link routeOf} for the ensemble's name. A quota
-   * counts only the logs of that route.
+   * and so does an error, or a call that takes longer than 10 s. `route` is the result of
+   * {@link routeOf} for the ensemble's name. A quota counts only the logs of that route.
    *
    * @defaultValue Every request is accepted.
    */

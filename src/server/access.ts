@@ -1,4 +1,5 @@
 import { unquoted } from './settings/sources.ts'
+import { within } from './within.ts'
 
 /**
  * A result of `authorize` that accepts the connection, like `true`, and sets an owner or a quota.
@@ -23,6 +24,11 @@ export interface Access extends Authorization {
 }
 
 const OWNER_LENGTH_MAX = 256
+/**
+ * In milliseconds. A page gives up its connection after this time, and a request that still waited
+ * would keep counting towards the limits on connections.
+ */
+const AUTHORIZE_WITHIN = 10_000
 
 /**
  * Returns the route in a connection's URL, or null if it has none, as with pages of older versions.
@@ -44,20 +50,22 @@ export function acceptedTokens(typed: string): readonly string[] {
 
 /**
  * Calls the application's `authorize` for a connection. Resolves with null if the connection is
- * refused. If `authorize` throws or returns invalid fields, that is also reported to `failed`.
+ * refused. If `authorize` throws, takes too long or returns invalid fields, that is also reported
+ * to `failed`.
  */
 export async function decideAccess(
   authorize: () => unknown,
   route: string | null,
   failed: (message: string) => void,
 ): Promise<Access | null> {
-  let answer: unknown
-  try {
-    answer = await authorize()
-  } catch (error) {
-    failed(`authorize has thrown, so a connection was refused: ${String(error)}`)
-    return null
-  }
+  const refusing =
+    (what: string) =>
+    (error: unknown): false => {
+      failed(`authorize ${what}, so a connection was refused: ${String(error)}`)
+      return false
+    }
+  const call = async (): Promise<unknown> => authorize()
+  const answer = await within(AUTHORIZE_WITHIN, call().catch(refusing('has thrown'))).catch(refusing('has timed out'))
   const routed = route === null ? {} : { route }
   if (answer === true) return routed
   // An object with neither `owner` nor `quota` refuses the connection. A program may return some

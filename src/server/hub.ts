@@ -141,6 +141,10 @@ export class Hub {
     return this.#links?.open ?? 0
   }
 
+  get relayedBytes(): number {
+    return this.#links?.relayedBytes ?? 0
+  }
+
   /**
    * The reply to a page's ping. It lists this server's features: `links` if it relays links,
    * `keeps` if it stores logs, `retires` if it can retire topics, and `ice`: it answers that message.

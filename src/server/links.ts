@@ -30,6 +30,8 @@ export class SignalLinks {
   readonly #waiting = new Map<string, End>()
   /** The number of paired links. */
   open = 0
+  /** The bytes that all links have forwarded, in both directions. */
+  relayedBytes = 0
 
   /** `bytesPerSecond` limits what one end may send. A faster end is throttled. */
   constructor(bytesPerSecond: number, refusals: Refusals) {
@@ -71,7 +73,11 @@ export class SignalLinks {
       peer.peer = end
       for (const one of [end, peer]) one.line.send('{"type":"linked"}')
     }
-    return { pass: (data) => pass(end, data), closed: () => this.#closed(id, end) }
+    const counted = (data: Uint8Array): boolean => {
+      if (end.peer !== null) this.relayedBytes += data.length
+      return pass(end, data)
+    }
+    return { pass: counted, closed: () => this.#closed(id, end) }
   }
 
   #closed(id: string, end: End): void {

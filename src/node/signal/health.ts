@@ -18,6 +18,8 @@ export interface SignalHealth {
   readonly topics: number
   /** The number of links between members that the server is currently relaying. */
   readonly links: number
+  /** The payload bytes that the server has relayed over links, in both directions. */
+  readonly relayedBytes: number
   /** The number of ensembles whose logs the server stores, and their total size in bytes. */
   readonly kept: { readonly ensembles: number; readonly bytes: number }
   /** The number of signaling messages that clients have published. */
@@ -69,6 +71,7 @@ function metricsOf(health: SignalHealth): string {
     ['kept_ensembles', 'Logs in the store.', health.kept.ensembles],
     ['kept_bytes', 'The size of these logs.', health.kept.bytes],
     ['published_total', 'Signals that pages have published.', health.published],
+    ['relayed_bytes_total', 'Bytes that this process has relayed over links.', health.relayedBytes],
     ['granted_total', 'Permissions to create an ensemble.', health.granted],
     ['refused_connections_total', 'Connections that were not accepted.', health.refused],
     ['cut_connections_total', 'Connections that were closed because of what they sent.', health.cut],

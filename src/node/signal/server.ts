@@ -100,6 +100,7 @@ function attach(server: Server, options: SignalOptions, listen: Address | null):
     connections: sockets.size,
     topics: hub.topics,
     links: hub.links,
+    relayedBytes: hub.relayedBytes,
     kept: { ensembles: hub.logs?.size ?? 0, bytes: hub.logs?.bytes ?? 0 },
     ...hub.counts,
     refused: sockets.refused,

@@ -39,14 +39,22 @@ export const DURABLE = settings(`replace(current_setting('synchronous_commit'), 
 export const VOLATILE = settings(`'off'`)
 
 /**
- * For libpq, `sslrootcert=system` means a full verification against the usual authorities. The
- * driver would look for a file of that name, and uses Node's authorities if it is given none.
+ * Spells out `sslmode=verify-full` where the URL means it, so that every version of the driver
+ * verifies the certificate:
+ * - For libpq, `sslrootcert=system` means a full verification against the usual authorities. The
+ *   driver would look for a file of that name, and uses Node's authorities if it is given none.
+ * - `pg` 8 verifies with `prefer`, `require` and `verify-ca`, and has announced that version 9 will
+ *   not. With `uselibpqcompat=true`, the URL asks for libpq's weaker meanings.
  */
 export function forDriver(url: string): string {
   const [, base, query = ''] = /^([^?]*)\?(.*)$/s.exec(url) ?? []
   const parameters = query.split('&')
-  if (!parameters.includes('sslrootcert=system')) return url
-  const others = parameters.filter((one) => !/^(sslrootcert|sslmode)=/.test(one))
+  const isSystem = parameters.includes('sslrootcert=system')
+  // If a parameter is repeated, the driver uses the last one.
+  const mode = parameters.findLast((one) => one.startsWith('sslmode=')) ?? ''
+  const isAlias = /=(prefer|require|verify-ca)$/.test(mode) && !parameters.includes('uselibpqcompat=true')
+  if (!isSystem && !isAlias) return url
+  const others = parameters.filter((one) => !(isSystem ? /^(sslrootcert|sslmode)=/ : /^sslmode=/).test(one))
   return `${base}?${[...others, 'sslmode=verify-full'].join('&')}`
 }
 
