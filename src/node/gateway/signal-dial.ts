@@ -1,12 +1,5 @@
-import { WebSocket } from 'ws'
-import { dialFailure } from '../net/address.ts'
-
-/**
- * The handshake timeout, in milliseconds. It is shorter than the 10 s after which
- * `ServerConnection` gives up without a reason, so that the failure is reported here with its
- * reason.
- */
-const OPEN_WITHIN = 9000
+import type { WebSocket } from 'ws'
+import { openWebSocket } from '../net/web-socket.ts'
 
 /**
  * Returns the function with which a process opens WebSockets to signaling servers. If a server is
@@ -15,18 +8,15 @@ const OPEN_WITHIN = 9000
 export function signalDial(notice: (message: string) => void): (url: string) => WebSocket {
   const reported = new Set<string>()
   return (url) => {
-    const socket = new WebSocket(url, { handshakeTimeout: OPEN_WITHIN })
-    socket.on('open', () => void reported.delete(url))
-    // An `error` event without a listener would crash the process. No retry is needed here: `close`
-    // follows each `error`, and makes `ServerConnection` reconnect.
-    socket.on('error', (error) => {
-      // If `onclose` is unset, the caller itself closed the socket before it opened.
+    // No retry is needed here: `close` follows each error, and makes `ServerConnection` reconnect.
+    const socket = openWebSocket(url, (reason) => {
+      // If `onclose` is unset, the caller no longer uses the socket.
       if (socket.onclose === null || reported.has(url)) return
       reported.add(url)
       // Omit the query, which may contain a token.
       const { origin, pathname } = new URL(url)
-      notice(`no signaling server at ${origin}${pathname}: ${dialFailure(error)}`)
+      notice(`no signaling server at ${origin}${pathname}: ${reason}`)
     })
-    return socket
+    return socket.on('open', () => void reported.delete(url))
   }
 }

@@ -1,4 +1,3 @@
-import { WebSocket } from 'ws'
 import { refuse } from '../../client/arguments.ts'
 import type { Connector } from '../../client/frame-pipe.ts'
 import { webSocketPipe } from '../../client/web-socket-pipe.ts'
@@ -10,6 +9,7 @@ import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import { keeperClock } from '../gateway/node-platform.ts'
 import { dialFailure, parseAddresses } from '../net/address.ts'
 import { connectTcp } from '../net/tcp-pipe.ts'
+import { openWebSocket } from '../net/web-socket.ts'
 
 /** In milliseconds. A silent server must leave time to try others before the session expires. */
 const CONNECT_WITHIN = 3000
@@ -63,8 +63,7 @@ const isProxy = (server: string): boolean => /^wss?:\/\//i.test(server)
 function connectorsOf(server: string): readonly Connector[] {
   if (isProxy(server)) {
     checkServer(server)
-    // Without a listener, an `error` would crash the process. The `close` that follows reports it.
-    return [webSocketPipe(server, (url) => new WebSocket(url).on('error', () => undefined))]
+    return [webSocketPipe(server, openWebSocket)]
   }
   if (typeof server !== 'string' || server.includes('/'))
     throw refuse('server', "must be like 'zk1:2181,zk2:2181' without a chroot path, or the ws: address of a proxy")
