@@ -8,9 +8,10 @@ import { runCommand } from './commands.ts'
 if (process.env['TABKEEPER_DEBUG'] === '1') setDebugSink((line) => process.stderr.write(`tabkeeper:node ${line}\n`))
 
 // A reader such as `head` may close the pipe early. The command still finishes its work.
-process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code !== 'EPIPE') throw error
-})
+for (const stream of [process.stdout, process.stderr])
+  stream.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') throw error
+  })
 
 try {
   process.exitCode = await runCommand(process.argv.slice(2))

@@ -5,7 +5,8 @@ const WORK = `tabkeeper work MODULE [OPTION]...
 
   --link LINK      a member's or a guest's link. Prefer TABKEEPER_LINK in the environment, because
                    other users of this machine can see arguments
-  --slots N        how many tasks of each queue run concurrently; default: one per core
+  --slots N        how many tasks of each queue run concurrently; default: one per core, within
+                   the CPU quota of a container
   --device NAME    the name under which other devices see this one; default: the host name
 
  With a member's link:
@@ -13,6 +14,8 @@ const WORK = `tabkeeper work MODULE [OPTION]...
   --data DIR       the directory of the log and the files; default: tabkeeper-data
   --always-on      get the second copy of each file, for devices that are never on together
   --grace SECONDS  how long running tasks may continue after a signal; default 0
+  --session-timeout SECONDS
+                   how long tasks continue without a connection; default 10
 `
 
 const GATEWAY = `tabkeeper gateway --listen HOST:PORT --data DIR [OPTION]...
@@ -127,8 +130,9 @@ ${DATA}`
 
 const INIT = `tabkeeper init STORE
 
-  Prepares an empty folder or database for a signaling server, once. The server refuses a store that
-  was not initialized, because its disk may be missing.
+  Prepares a folder or a database for a signaling server, once. The server refuses a store that was
+  not initialized, because its disk may be missing. In a folder that has other entries, the store
+  goes into the subfolder tabkeeper-kept.
 
 ${STORE}`
 
