@@ -3,8 +3,11 @@ import { swallow } from '../../base/debug.ts'
 import { FolderStore } from '../../files/folder-store.ts'
 import type { Exclusive } from '../../files/host.ts'
 import { ReplicaFiles } from '../../files/replica-files.ts'
-import { serverFolder } from './file-folder.ts'
+import { warnIfReadable, warnOfForeign } from '../folders/file-system.ts'
+import { foreignFilesIn, serverFolder } from './file-folder.ts'
 import { keeperClock } from './node-platform.ts'
+
+const FILES = 'files'
 
 /**
  * Returns a function that runs `act` under a named, in-process mutex: calls with the same name run
@@ -29,6 +32,14 @@ function exclusiveHere(): Exclusive {
   }
 }
 
+/** Warns if other users can read a replica's directory, or other programs use it. Never rejects. */
+export async function warnOfSharing(data: string): Promise<void> {
+  await warnIfReadable(data)
+  const files = join(data, FILES)
+  // If the folder cannot be read, the first task with a file reports that.
+  warnOfForeign(files, await foreignFilesIn(files).catch(swallow([])), 'They are left alone.')
+}
+
 /**
  * Sets up a replica's store for the files of tasks, in the folder `files` of its data directory.
  * With `alwaysOn`, other devices prefer it for their copies.
@@ -39,7 +50,7 @@ export const folderFiles = (
   place: ConstructorParameters<typeof ReplicaFiles>[0],
 ): ReplicaFiles =>
   new ReplicaFiles(place, {
-    store: async () => new FolderStore(serverFolder(join(data, 'files'))),
+    store: async () => new FolderStore(serverFolder(join(data, FILES))),
     exclusive: exclusiveHere(),
     lasting: alwaysOn,
     clock: keeperClock,

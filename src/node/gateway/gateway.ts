@@ -9,6 +9,7 @@ import { votersOfEntry } from '../../replica/bootstrap.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
 import { openLevelLog } from '../leveldb/txn-log.ts'
 import { type Address, checkAddress } from '../net/address.ts'
+import { warnOfSharing } from './files.ts'
 import { answerWord, type Word } from './four-letter-words.ts'
 import { GatewayMember } from './member.ts'
 import { nodeClock } from './node-platform.ts'
@@ -21,7 +22,8 @@ export interface GatewayOptions {
   /** The address at which ZooKeeper clients connect. Port 0 picks any free port. */
   readonly listen: Address
   /**
-   * The directory of the gateway's log. It is created if it does not exist. If it is empty, a
+   * The directory of the gateway's log. If it does not exist, it is created for its owner only. If
+   * it has other entries, a new log goes into its subfolder `tabkeeper-replica`. Without a log, a
    * standalone gateway creates a new ensemble. For a gateway with `ensemble`,
    * {@link EnsembleOptions.create} decides what happens then.
    */
@@ -164,7 +166,7 @@ export class Gateway {
     ensembleMember: GatewayMember | null,
     clients: TcpListener,
   ): Promise<Gateway> {
-    const { log, recovered } = await openLevelLog(options.data, {
+    const { log, recovered, path } = await openLevelLog(options.data, {
       newIdentity: async () => {
         // `seek` may wait for days until a member answers. Open the port before that,
         // because health checks probe it.
@@ -180,6 +182,7 @@ export class Gateway {
         `(--ensemble) is missing: the log in ${options.data} belongs to an ensemble with other members`,
       )
     }
+    await warnOfSharing(path)
     let resolveServing: ((state: 'serving') => void) | undefined
     let resolveEnded: ((why: KeeperError | null) => void) | undefined
     const untilServing = new Promise<'serving'>((resolve) => {
@@ -196,7 +199,7 @@ export class Gateway {
       ),
     )
     const node = new NodeReplica(log, recovered, {
-      data: options.data,
+      data: path,
       network: ensembleMember?.network ?? null,
       voters: ensembleMember === null ? 1 : (options.ensemble?.voters ?? 3),
       isGateway: true,

@@ -20,10 +20,12 @@ import type { InProcessMember } from '../../member/in-process-member.ts'
 import { setUpNetworkSignaling } from '../../member/network-signaling.ts'
 import type { SignalingSetup } from '../../member/signaling-setup.ts'
 import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts'
+import { warnOfSharing } from '../gateway/files.ts'
 import { keeperClock } from '../gateway/node-platform.ts'
 import { type Network, NodeReplica } from '../gateway/node-replica.ts'
 import { signalDial } from '../gateway/signal-dial.ts'
 import { LevelStore } from '../leveldb/store.ts'
+import { demandTrueSize } from '../processes/blob-size.ts'
 import { enterFolder, formerSession, noteSession } from './member-folder.ts'
 import { refuseInNode } from './refusals.ts'
 
@@ -75,6 +77,7 @@ export class MemberBackend implements Backend {
   static async open(parts: MemberParts): Promise<MemberBackend> {
     const store = await LevelStore.open(parts.data)
     try {
+      await warnOfSharing(store.directory)
       return new MemberBackend(parts, store, await formerSession(store), await incarnate(parts, store))
     } catch (error) {
       await store.close()
@@ -94,7 +97,7 @@ export class MemberBackend implements Backend {
       this.#acrossRestarts(({ node }) => act(node.files.host))
     this.files = {
       browser,
-      store: (...given) => call((files) => files.store(...given)),
+      store: (...given) => demandTrueSize(given[0]).then(() => call((files) => files.store(...given))),
       copy: (...given) => call((files) => files.copy(...given)),
       open: (...given) => call((files) => files.open(...given)),
       read: (...given) => call((files) => files.read(...given)),
@@ -245,7 +248,7 @@ export class MemberBackend implements Backend {
 
 /** Connects to the signaling servers, opens the log, and creates a replica that has yet to start. */
 async function incarnate(parts: MemberParts, store: LevelStore): Promise<Incarnation> {
-  const { options, listener, data, alwaysOn, openConnection } = parts
+  const { options, listener, alwaysOn, openConnection } = parts
   const { signaling = [], iceServers, voters, keepVote } = options
   const { notice } = listener
   const setup = await setUpNetworkSignaling({
@@ -260,7 +263,7 @@ async function incarnate(parts: MemberParts, store: LevelStore): Promise<Incarna
     const { log, recovered } = await enterFolder(store, setup, options, notice)
     const state = new LastState()
     const node = new NodeReplica(log, recovered, {
-      ...{ data, alwaysOn, voters, keepVote, notice, isGateway: false },
+      ...{ data: store.directory, alwaysOn, voters, keepVote, notice, isGateway: false },
       network: { setup, openConnection, iceServers },
       changed: (now) => {
         state.changed(now)

@@ -15,8 +15,9 @@ import { ZooKeeperBackend } from './zookeeper-backend.ts'
 /** The options of {@link nodeHost}. */
 export interface NodeHostOptions {
   /**
-   * The folder for the log and the files of one ensemble. It is created if it does not exist, and
-   * only one keeper can have it open. A guest and a client of ZooKeeper servers need none.
+   * The folder for the log and the files of one ensemble, which only one keeper can have open. If
+   * it does not exist, it is created for its owner only. If it has other entries, a new log goes
+   * into its subfolder `tabkeeper-replica`. A guest and a client of ZooKeeper servers need none.
    */
   readonly data?: string
   /**

@@ -6,12 +6,12 @@ import { join } from 'node:path'
 import { swallow } from '../../base/debug.ts'
 
 /** A record never crosses a block boundary. A larger write is split into several records. */
-const BLOCK_BYTES = 32 * 1024
+export const BLOCK_BYTES: number = 32 * 1024
 /** A record's header: its checksum (4 bytes), the length of its content (2), and its type (1). */
-const HEADER_BYTES = 7
+export const HEADER_BYTES = 7
 /** The record types that start a write: a whole write, or the first fragment of a split one. */
-const FULL = 1
-const FIRST = 2
+export const FULL = 1
+export const FIRST = 2
 
 const CRC32C = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte

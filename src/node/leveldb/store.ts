@@ -1,11 +1,13 @@
 // Opens a LevelDB directory, for a gateway's log or a signaling server's store, and defines the
 // keys under which a gateway stores its log.
-import { mkdir, realpath } from 'node:fs/promises'
+import { realpath } from 'node:fs/promises'
 import type { ClassicLevel } from 'classic-level'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Zxid } from '../../base/zxid.ts'
+import { reserveStore, type StoreKind } from '../folders/store-folder.ts'
 import { checkWriteAheadLogs } from './damage.ts'
+import { REPLICA, saveLookalikes } from './own-files.ts'
 
 /** A LevelDB database: bytes under ordered keys. */
 export type Level = ClassicLevel<string, Uint8Array>
@@ -46,6 +48,15 @@ export const storageFailed = (what: string, cause?: unknown): KeeperError =>
  */
 const openHere = new Set<string>()
 
+interface LevelOptions {
+  /** Default: a replica's log. */
+  readonly kind?: StoreKind
+  /** Limits the files that LevelDB keeps open, with their indexes in memory. Default: 1000. */
+  readonly maxOpenFiles?: number
+  /** Replaces the default check of the write-ahead log. */
+  readonly check?: (directory: string) => Promise<void>
+}
+
 /**
  * The LevelDB database in one directory. LevelDB's file lock keeps other processes out. Within this
  * process, `inTurn` serializes the work.
@@ -55,6 +66,7 @@ const openHere = new Set<string>()
  * `incarnation`.
  */
 export class LevelStore {
+  /** Where the database lies, which may be a subfolder of the directory that was opened. */
   readonly directory: string
   readonly db: Level
   /** The incarnation of the newest claim. */
@@ -70,25 +82,21 @@ export class LevelStore {
   }
 
   /**
-   * Opens the directory, and creates it if it does not exist. Rejects with StorageFailed if it
-   * cannot be opened, which includes a damaged write-ahead log and a directory that is already
-   * open. Rejects with Unsupported if there is no LevelDB for this platform.
-   *
-   * `maxOpenFiles` limits the files that LevelDB keeps open, with their indexes in memory. `check`
-   * replaces the default check of the write-ahead log.
+   * Opens or creates the database in a directory, where `locateStore` places it. Rejects with
+   * StorageFailed if it cannot be opened, which includes a damaged write-ahead log and a database
+   * that is already open. Rejects with Unsupported if there is no LevelDB for this platform.
    */
   static async open(
     directory: string,
-    maxOpenFiles = 1000,
-    check: (directory: string) => Promise<void> = checkWriteAheadLogs,
+    { kind = REPLICA, maxOpenFiles = 1000, check = checkWriteAheadLogs }: LevelOptions = {},
   ): Promise<LevelStore> {
     const refused = (error: unknown, remedy = ''): KeeperError =>
       storageFailed(`the directory ${directory} cannot be opened: ${reasonOf(error)}${remedy}`, error)
     let real: string
     try {
-      await mkdir(directory, { recursive: true })
-      real = await realpath(directory)
+      real = await realpath(await reserveStore(directory, kind))
       await check(real)
+      await saveLookalikes(real)
     } catch (error) {
       throw refused(error)
     }
@@ -104,7 +112,7 @@ export class LevelStore {
     if (openHere.has(real)) throw refused(new Error('it is open in this process already'))
     openHere.add(real)
     const options = { keyEncoding: 'utf8', valueEncoding: 'view', maxOpenFiles } as const
-    const db: Level = new ClassicLevel<string, Uint8Array>(directory, options)
+    const db: Level = new ClassicLevel<string, Uint8Array>(real, options)
     try {
       await db.open()
     } catch (error) {

@@ -47,9 +47,13 @@ export interface LevelLogOptions {
 
 /**
  * Opens the log in a directory. If the directory is empty, it first creates the log of a new
- * replica. Other processes cannot open the directory until the log is closed.
+ * replica. Other processes cannot open the directory until the log is closed. `path` is where the
+ * log lies, which may be a subfolder.
  */
-export async function openLevelLog(directory: string, options: LevelLogOptions): Promise<OpenLog> {
+export async function openLevelLog(
+  directory: string,
+  options: LevelLogOptions,
+): Promise<OpenLog & { readonly path: string }> {
   const store = await LevelStore.open(directory)
   try {
     if (!(await holdsReplica(store))) {
@@ -58,7 +62,7 @@ export async function openLevelLog(directory: string, options: LevelLogOptions):
     } else if (options.secretTag !== undefined && !(await knowsSecret(store, options.secretTag)))
       throw new KeeperError('WrongSecret', `The log in ${directory} is of an ensemble with another secret.`)
     const { log, recovered } = await claimReadableLog(store)
-    return { recovered, log: { ...log, close: () => log.close().finally(() => store.close()) } }
+    return { recovered, path: store.directory, log: { ...log, close: () => log.close().finally(() => store.close()) } }
   } catch (error) {
     await store.close()
     throw error

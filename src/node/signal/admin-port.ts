@@ -4,18 +4,23 @@
 // response is a line that accepts the request, a line for each item, and a line with the outcome.
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
-import { readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { lstat, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
 import { swallow } from '../../base/debug.ts'
 import type { LogListing } from '../../server/log/log-store.ts'
+import { ifMissing, peek, warnOfForeign } from '../folders/file-system.ts'
+import { locateStore } from '../folders/store-folder.ts'
 import { reasonOf, storageFailed } from '../leveldb/store.ts'
 import { listenAt } from '../net/http-server.ts'
+import { KEPT } from '../stores/server-stores.ts'
 import type { Admin, LogFilter } from './admin.ts'
 
 const FILE = 'admin.json'
+/** The name that is used instead while another program's file is called FILE. */
+const SPARE_FILE = 'tabkeeper-admin.json'
 const HOST = '127.0.0.1'
 const REQUEST_BYTES_MAX = 4096
 /** Until a request is accepted, each side times out after this many milliseconds of silence. */
@@ -44,6 +49,20 @@ async function identityOf(folder: string): Promise<string> {
   return `${dev} ${ino}`
 }
 
+/** Returns true if the file has a `Contact`, as every release writes it. */
+async function isContact(file: string): Promise<boolean> {
+  const text = await peek(file, 'head', 200).catch(swallow(null))
+  return /^\{"port":\d+,"token":"[\da-f]{64}","folder":"\d+ \d+"\}$/.test(text ?? '')
+}
+
+/** Removes our contact files from the folder, and returns the name for a new one. */
+async function removeContacts(folder: string): Promise<string> {
+  const file = join(folder, FILE)
+  await rm(join(folder, SPARE_FILE), { force: true })
+  if (await isContact(file)) await rm(file, { force: true })
+  return (await lstat(file).catch(ifMissing(null))) === null ? FILE : SPARE_FILE
+}
+
 /** Serves the admin commands for this folder. Resolves with a function that stops serving. */
 export async function serveAdmin(
   folder: string,
@@ -59,12 +78,12 @@ export async function serveAdmin(
     // and reports the failure.
     answer(socket, token, admin).catch(() => socket.destroy())
   }).unref()
-  const file = join(folder, FILE)
   try {
     const { port } = await listenAt(server, { host: HOST, port: 0 })
     const contact: Contact = { port, token, folder: await identityOf(folder) }
-    await rm(file, { force: true })
-    await writeFile(file, JSON.stringify(contact), { mode: 0o600, flag: 'wx' })
+    const name = await removeContacts(folder)
+    if (name !== FILE) warnOfForeign(folder, [FILE], 'It is left alone.')
+    await writeFile(join(folder, name), JSON.stringify(contact), { mode: 0o600, flag: 'wx' })
   } catch (error) {
     notice(`The commands list, delete and backup cannot reach this server: ${reasonOf(error)}`)
   }
@@ -72,7 +91,7 @@ export async function serveAdmin(
     server.close()
     for (const socket of sockets) socket.destroy()
     // A leftover file is harmless: the next command just finds the port closed.
-    await rm(file, { force: true }).catch(swallow())
+    await removeContacts(folder).catch(swallow())
   }
 }
 
@@ -99,13 +118,15 @@ async function answer(socket: Socket, token: string, admin: Admin): Promise<void
 }
 
 /**
- * Returns a client for the server that has this folder open, or null if no such server runs on this
- * machine.
+ * Returns a client for the server that has the store in `keep` open, or null if no such server runs
+ * on this machine.
  */
-export async function remoteAdmin(folder: string): Promise<Admin | null> {
+export async function remoteAdmin(keep: string): Promise<Admin | null> {
   let contact: Contact
   try {
-    contact = JSON.parse(await readFile(join(folder, FILE), 'utf8')) as Contact
+    const { path: folder } = await locateStore(keep, KEPT)
+    const name = (await isContact(join(folder, FILE))) ? FILE : SPARE_FILE
+    contact = JSON.parse(await readFile(join(folder, name), 'utf8')) as Contact
     if (contact.folder !== (await identityOf(folder))) return null
     // A crashed server leaves its file behind, so probe the port with a filter that matches no log.
     await ask(contact, 'list', { id: '' }).next()

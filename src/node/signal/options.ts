@@ -36,7 +36,8 @@ export interface SignalOptions extends SignalLimits {
   /**
    * Decides whether a request may connect. It is called after the origin and the token were
    * accepted. Return `true`, or an {@link Authorization} with an owner or a quota, to accept the
-   * request. Any other value refuses it, and so does an exception or a rejection.
+   * request. Any other value refuses it, and so does an exception, a rejection, or a call that
+   * takes longer than 10 s.
    *
    * `route` is the hash of the ensemble's name that {@link routeOf} returns. The page supplies it,
    * and it is null for a page of an older release.
@@ -102,7 +103,8 @@ export interface SignalOptions extends SignalLimits {
    * A directory in which the server records which ensembles exist, so that pages can create
    * ensembles immediately after a restart. Without such records, no page may create an ensemble in
    * the first 30 s, while members report the existing ones. This option cannot be used if `keep` is
-   * a PostgreSQL URL.
+   * a PostgreSQL URL. If the directory has other entries, new records go into its subfolder
+   * `tabkeeper-founded`.
    *
    * @defaultValue nothing is recorded, unless `keep` is set
    */
@@ -114,7 +116,8 @@ export interface SignalOptions extends SignalLimits {
    * needed.
    *
    * A directory can be used by only one server process, and a database by any number. The store
-   * must be initialized once, with `tabkeeper init` or `firstStart`.
+   * must be initialized once, with `tabkeeper init` or `firstStart`. If the directory has other
+   * entries then, the store goes into its subfolder `tabkeeper-kept`.
    *
    * @defaultValue no logs are stored
    */

@@ -5,7 +5,6 @@ import type { Hub } from '../../server/hub.ts'
 import { within } from '../../server/within.ts'
 import { storageFailed } from '../leveldb/store.ts'
 import { explain, isTransient } from '../stores/failures.ts'
-import { isPostgresUrl } from '../stores/node-store.ts'
 import { ServerStores } from '../stores/server-stores.ts'
 import { localAdmin } from './admin.ts'
 import { serveAdmin } from './admin-port.ts'
@@ -169,13 +168,12 @@ export class SignalStorage {
 
   /** Runs from the opening of the stores until `close`, and then closes them. */
   async #run(): Promise<void> {
-    const { keep } = this.#options
     const hub = this.#hub
     const stores = this.#stores as ServerStores
-    const isFolder = keep !== undefined && !isPostgresUrl(keep)
+    const { folder } = stores
     // A folder can be open in only one process. So the commands `list`, `delete` and `backup`
     // cannot open it now, and this process serves them on a local port.
-    const stopAdmin = isFolder ? await serveAdmin(keep, localAdmin(hub, stores), this.#notice) : null
+    const stopAdmin = folder === null ? null : await serveAdmin(folder, localAdmin(hub, stores), this.#notice)
     // Errors are ignored here: a store reports its own failure, and the work is repeated.
     const repeat = async (work: () => Promise<unknown>): Promise<void> => {
       while (!this.#ended.signal.aborted) {

@@ -2,7 +2,9 @@ import { statfs } from 'node:fs/promises'
 import { swallow } from '../../base/debug.ts'
 import { BatchingStore, isWrite, writesOf } from '../../server/batching-store.ts'
 import { ALL_KEYS, type KeyRange, type StoreEntry, type Swap, textOf } from '../../server/store.ts'
+import type { StoreKind } from '../folders/store-folder.ts'
 import { setAsideDamagedLogs } from '../leveldb/damage.ts'
+import { FOUNDED } from '../leveldb/own-files.ts'
 import { wasCopied } from '../leveldb/restore-detection.ts'
 import { LevelStore } from '../leveldb/store.ts'
 import type { NodeStore } from './node-store.ts'
@@ -29,30 +31,39 @@ const PURGED_RANGES_MAX = 600
  */
 export class FolderStore extends BatchingStore implements NodeStore {
   readonly name: string
-  readonly #ondamage: ((message: string) => void) | null
+  readonly #openLevel: (directory: string) => Promise<LevelStore>
   #level: LevelStore
   /** When the last write failed, in monotonic milliseconds, and why. Null while the disk works. */
   #failed: { readonly at: number; readonly error: unknown } | null = null
   #purging: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
-  private constructor(directory: string, level: LevelStore, ondamage: ((message: string) => void) | null) {
+  private constructor(directory: string, level: LevelStore, open: (directory: string) => Promise<LevelStore>) {
     super()
     this.name = `the folder ${directory}`
     this.#level = level
-    this.#ondamage = ondamage
+    this.#openLevel = open
   }
 
   /**
-   * Opens the folder, and creates it if it does not exist. Rejects with StorageFailed or
-   * Unsupported.
+   * Opens or creates the store in a folder. Rejects with StorageFailed or Unsupported.
    *
    * If `ondamage` is given, damage to LevelDB's write-ahead log is reported to it, and the folder
    * opens anyway. Failing would stop all ensembles that use this server, although only a few have
    * lost writes, and their pages can restore those.
    */
-  static async open(directory: string, ondamage: ((message: string) => void) | null = null): Promise<FolderStore> {
-    return new FolderStore(directory, await openLevel(directory, ondamage), ondamage)
+  static async open(
+    directory: string,
+    kind: StoreKind = FOUNDED,
+    ondamage?: (message: string) => void,
+  ): Promise<FolderStore> {
+    const open = (path: string): Promise<LevelStore> => openLevel(path, kind, ondamage)
+    return new FolderStore(directory, await open(directory), open)
+  }
+
+  /** Where the store lies, which may be a subfolder of the folder that was opened. */
+  get path(): string {
+    return this.#level.directory
   }
 
   /** Returns true if the folder was copied or restored since it was last open. */
@@ -129,17 +140,19 @@ export class FolderStore extends BatchingStore implements NodeStore {
     if (bavail * bsize < ROOM_BYTES) throw new Error('the disk is full')
     await this.#purging
     await this.#level.close()
-    this.#level = await openLevel(directory, this.#ondamage)
+    this.#level = await this.#openLevel(directory)
     this.#failed = null
   }
 }
 
-function openLevel(directory: string, ondamage: ((message: string) => void) | null): Promise<LevelStore> {
-  if (ondamage === null) return LevelStore.open(directory, OPEN_FILES)
-  return LevelStore.open(directory, OPEN_FILES, async (real) => {
+function openLevel(directory: string, kind: StoreKind, ondamage?: (message: string) => void): Promise<LevelStore> {
+  const options = { kind, maxOpenFiles: OPEN_FILES }
+  if (ondamage === undefined) return LevelStore.open(directory, options)
+  const check = async (real: string): Promise<void> => {
     for (const { name, at, copy } of await setAsideDamagedLogs(real))
       ondamage(
-        `StorageFailed: ${name} in ${directory} is damaged at byte ${at}, and the writes there are lost (${copy} is a copy). Pages that have the data repair their logs.`,
+        `StorageFailed: ${name} in ${real} is damaged at byte ${at}, and the writes there are lost (${copy} is a copy). Pages that have the data repair their logs.`,
       )
-  })
+  }
+  return LevelStore.open(directory, { ...options, check })
 }

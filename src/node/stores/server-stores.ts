@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { KeeperError } from '../../base/errors.ts'
 import { PROBE_ROW } from '../../server/batching-store.ts'
@@ -7,6 +7,9 @@ import { MARKS, WHOLE } from '../../server/bootstrap.ts'
 import type { HubStores } from '../../server/hub.ts'
 import { MemoryStore } from '../../server/memory-store.ts'
 import { ALL_KEYS, firstKey, type Store, type StoreEntry, textOf } from '../../server/store.ts'
+import { namesIn, warnIfReadable } from '../folders/file-system.ts'
+import { locateStore, reserveStore, type StoreKind } from '../folders/store-folder.ts'
+import { LOGS, PLACE } from '../leveldb/own-files.ts'
 import { storageFailed } from '../leveldb/store.ts'
 import { explain } from './failures.ts'
 import { FolderStore } from './folder-store.ts'
@@ -33,8 +36,6 @@ export type OpenMode = 'serve' | 'create' | 'inspect' | 'fill'
 /** The key that marks a log store as initialized. */
 const MADE = 'made'
 const ID = 'id'
-/** The key by which `wasCopied` (restore-detection.ts) notices that a folder was copied. */
-const PLACE = 'place'
 /** A backup is written in transactions of about this many bytes. */
 const FILL_BYTES = 4 * 1024 * 1024
 
@@ -43,6 +44,19 @@ const FILL_BYTES = 4 * 1024 * 1024
  * exists, or WHOLE, the flag that all existing ensembles have such a record.
  */
 const isMark = (key: string): boolean => key === WHOLE || (key >= MARKS.gte && key < MARKS.lt)
+
+const holdsLogs = async (folder: string): Promise<boolean> => (await locateStore(join(folder, 'logs'), LOGS)).exists
+
+/** The folder of the option `keep`, which has the databases `logs` and `founded`. */
+export const KEPT: StoreKind = {
+  subfolder: 'tabkeeper-kept',
+  marker: 'tabkeeper-kept.marker',
+  async liesIn(folder, names) {
+    // The marker alone counts only while nothing has appeared in the place of the first database.
+    const isReserved = names.includes(KEPT.marker) && (await namesIn(join(folder, 'logs'))).length === 0
+    return isReserved || holdsLogs(folder)
+  },
+}
 
 /** All attempts to open a database use one lock, so that they leave at most one waiting commit. */
 const WRITER = newWriter()
@@ -58,6 +72,8 @@ const WRITER = newWriter()
 export class ServerStores implements HubStores {
   marks: Store = new MemoryStore()
   logs: NodeStore | null = null
+  /** Where the stores of `keep` lie, which may be a subfolder of it. Null without such a folder. */
+  folder: string | null = null
   /** The log store's random id, by which pages notice two different stores at one address. */
   id: string | null = null
   /** The broadcast to other processes that share the database. Null without PostgreSQL. */
@@ -80,8 +96,9 @@ export class ServerStores implements HubStores {
       if (stores.logs instanceof PostgresStore && stores.id !== null)
         stores.peers = new PostgresPeers(stores.logs.connections, stores.id, keepDirect, notice)
       if (stores.logs instanceof PostgresStore) stores.marks = stores.logs
-      else if (data !== undefined || keep !== undefined)
-        await stores.#openMarks(data ?? join(keep as string, 'founded'))
+      else if (data !== undefined) await warnIfReadable(await stores.#openMarks(data))
+      else if (stores.folder !== null) await stores.#openMarks(join(stores.folder, 'founded'))
+      if (stores.folder !== null) await warnIfReadable(await realpath(stores.folder))
     } catch (error) {
       await stores.close()
       if (error instanceof KeeperError) throw error
@@ -168,18 +185,23 @@ export class ServerStores implements HubStores {
 
   async #openLogs(keep: string, mode: OpenMode, notice: (message: string) => void): Promise<void> {
     const mayCreate = mode === 'create' || mode === 'fill'
-    const isEmpty = (): KeeperError =>
+    const isEmpty = (how = 'is empty'): KeeperError =>
       storageFailed(
-        `${isPostgresUrl(keep) ? nameOfDatabase(keep) : `the folder ${keep}`} is empty. If this server has never kept anything, run \`tabkeeper init\` for it once, or start it with --first-start (firstStart: true). Otherwise its disk is missing`,
+        `${isPostgresUrl(keep) ? nameOfDatabase(keep) : `the folder ${keep}`} ${how}. If this server has never kept anything, run \`tabkeeper init\` for it once, or start it with --first-start (firstStart: true). Otherwise its disk is missing`,
       )
-    // Check before opening, so that nothing is created on the mount point of a missing disk.
-    if (!mayCreate && !isPostgresUrl(keep) && !existsSync(join(keep, 'logs'))) throw isEmpty()
-    const logs = isPostgresUrl(keep)
-      ? await PostgresStore.open(keep, WRITER)
-      : await FolderStore.open(join(keep, 'logs'), (message) => {
-          this.wasDamaged = true
-          notice(message)
-        })
+    if (!isPostgresUrl(keep)) {
+      // Check before opening, so that nothing is created on the mount point of a missing disk.
+      const { path } = await locateStore(keep, KEPT)
+      if (!mayCreate && !(await holdsLogs(path))) throw path === keep ? isEmpty() : isEmpty('holds no store')
+      this.folder = await reserveStore(keep, KEPT)
+    }
+    const logs =
+      this.folder === null
+        ? await PostgresStore.open(keep, WRITER)
+        : await FolderStore.open(join(this.folder, 'logs'), LOGS, (message) => {
+            this.wasDamaged = true
+            notice(message)
+          })
     this.#opened.push(logs)
     this.logs = logs
     if (logs instanceof PostgresStore && !(await logs.hasTable())) {
@@ -214,7 +236,8 @@ export class ServerStores implements HubStores {
     this.id = textOf(await logs.get(ID))
   }
 
-  async #openMarks(directory: string): Promise<void> {
+  /** Resolves with the folder in which the marks lie. */
+  async #openMarks(directory: string): Promise<string> {
     const marks = await FolderStore.open(directory)
     this.#opened.push(marks)
     this.marks = marks
@@ -225,5 +248,6 @@ export class ServerStores implements HubStores {
     ])
       for await (const [key] of marks.entries(range))
         if (key !== WHOLE) throw storageFailed(`${directory} is no directory of a signaling server: it holds ${key}`)
+    return marks.path
   }
 }

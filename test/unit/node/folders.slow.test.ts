@@ -1,0 +1,234 @@
+// Every command and option that takes a folder: in folders of other programs, which `foreignFolder`
+// compares after each test, and in those of earlier releases.
+import { randomBytes } from 'node:crypto'
+import { cpSync, existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { ClassicLevel } from 'classic-level'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { runCommand } from '../../../src/node/commands.ts'
+import { Gateway, type SignalOptions, SignalServer } from '../../../src/node/index.ts'
+import { cliOf, RELEASES, type Release } from '../../fixtures/releases/releases.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
+import { Client, hex, SNAPSHOT } from '../../integration/servers/client.ts'
+import { connected, overTcp } from '../../integration/zookeeper/clients.ts'
+import { Command, type CommandOptions } from './command.ts'
+import { foreignFolder, writeForeign } from './foreign-files.ts'
+import { closedLater, device, folder, group, HANDLERS, PATIENCE, WITH_TSX } from './node-devices.ts'
+
+const listen = { host: '127.0.0.1', port: 0 }
+const LISTEN = ['--listen', '127.0.0.1:0']
+const PORT = / at (?:ws:\/\/)?127\.0\.0\.1:(\d+)/
+
+function start(args: readonly string[], options?: CommandOptions): Command {
+  const command = new Command(args, options)
+  onTestFinished(() => kill(command))
+  return command
+}
+
+async function kill(command: Command): Promise<void> {
+  command.kill('SIGKILL')
+  await command.exit
+}
+
+/** Runs a command that ends by itself in this process, and returns what it prints. */
+async function run(...args: string[]): Promise<string> {
+  const [out, err] = [process.stdout, process.stderr].map((stream) => vi.spyOn(stream, 'write').mockReturnValue(true))
+  try {
+    expect(await runCommand(args)).toBe(0)
+    return out?.mock.calls.map(([text]) => text).join('') ?? ''
+  } finally {
+    for (const spy of [out, err]) spy?.mockRestore()
+  }
+}
+
+async function serve(options: SignalOptions): Promise<{ url: string; close(): Promise<void> }> {
+  const server = closedLater(await SignalServer.start({ listen, notice: () => undefined, ...options }))
+  return { url: `ws://127.0.0.1:${server.address.port}`, close: () => server.close() }
+}
+
+/** Reports a new ensemble to a signaling server, and returns its topic. */
+async function found(url: string): Promise<string> {
+  const topic = hex()
+  await (await Client.to(url, topic)).ask({ type: 'founded', topic, ensemble: topic })
+  return topic
+}
+
+async function expectFounded(url: string, topic: string): Promise<void> {
+  const answer = await (await Client.to(url, topic)).ask({ type: 'found', topic, claim: hex() })
+  expect(answer).toMatchObject({ reason: 'founded' })
+}
+
+async function writeLog(url: string): Promise<{ topic: string; block: Buffer }> {
+  const [topic, block] = [await found(url), randomBytes(50_000)]
+  expect(await (await Client.log(url, topic)).append(SNAPSHOT, block)).toMatchObject({ type: 'stored' })
+  return { topic, block }
+}
+
+async function expectLog(options: SignalOptions, { topic, block }: { topic: string; block: Buffer }): Promise<void> {
+  const server = await serve(options)
+  expect(Buffer.concat(await (await Client.log(server.url, topic)).read()).equals(block)).toBe(true)
+  await expectFounded(server.url, topic)
+  await server.close()
+}
+
+/** Writes with the shell of the gateway's release, because today's client refuses 0.1 and 0.2. */
+async function writeNode(gateway: Command, options?: CommandOptions): Promise<void> {
+  const args = ['shell', '-s', `127.0.0.1:${await gateway.waitFor(PORT)}`, 'create', '/kept', 'x'.repeat(50_000)]
+  if (options === undefined) await run(...args)
+  else expect(await start(args, options).exit).toEqual([0, null])
+}
+
+async function expectNode(data: string): Promise<void> {
+  const gateway = closedLater(await Gateway.start({ listen, data }))
+  const client = await connected(overTcp(gateway.address.port))
+  expect((await client.getData('/kept')).data).toHaveLength(50_000)
+  await client.close()
+  await gateway.close()
+}
+
+describe("another program's folder stays unchanged", () => {
+  test.each(['files', 'databases'] as const)(
+    'with %s: init, signal, list, backup, restore and delete',
+    async (kind) => {
+      const warnings = captureWarnings()
+      const [keep, backup, restored] = [await foreignFolder(kind), await foreignFolder(kind), await foreignFolder(kind)]
+      // The records of ensembles share the folder with the logs.
+      const data = ['--data', keep]
+      expect([await run('init', keep), await run('init', keep)]).toEqual([
+        'initialized\n',
+        expect.stringContaining('already'),
+      ])
+      const command = start(['signal', ...LISTEN, '--keep', keep, ...data])
+      const log = await writeLog(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
+      await vi.waitFor(async () => expect(await run('list', keep)).toContain(log.topic), PATIENCE)
+      await kill(command)
+
+      const server = await serve({ keep, data: keep })
+      await expectFounded(server.url, log.topic)
+      await vi.waitFor(() => run('backup', keep, backup), PATIENCE)
+      await server.close()
+      await expect(run('backup', keep, backup, ...data)).rejects.toThrow('is not empty')
+      await run('backup', backup, restored)
+      await expectLog({ keep: restored }, log)
+      await run('delete', keep, '--id', log.topic, ...data)
+      expect(await run('list', keep, ...data)).toBe('')
+      await expectLog({ keep: backup }, log)
+      expect(warnings).not.toHaveBeenCalled()
+    },
+  )
+
+  test.each(['files', 'databases'] as const)('with %s: a gateway, beside a signaling server', async (kind) => {
+    const data = await foreignFolder(kind)
+    const server = await serve({ data, firstStart: true })
+    const topic = await found(server.url)
+    const command = start(['gateway', ...LISTEN, '--data', data])
+    await writeNode(command)
+    await Promise.all([kill(command), server.close()])
+    await expectNode(data)
+    await expectFounded((await serve({ data })).url, topic)
+  })
+
+  test('with tasks that have files: a keeper, tabkeeper work and a gateway, until the files are collected', async () => {
+    const [ofKeeper, ofWorker, ofGateway] = [
+      await foreignFolder('files'),
+      await foreignFolder('databases'),
+      await foreignFolder('files'),
+    ]
+    const filesIn = (data: string): string[] => {
+      const path = join(data, 'tabkeeper-replica', 'files')
+      return existsSync(path) ? readdirSync(path) : []
+    }
+    const shared = await group()
+    const first = await device({ ...shared, create: 'always' }, { data: ofKeeper })
+    const ensemble = { name: 'home', secret: shared.secret, signal: shared.signaling }
+    closedLater(await Gateway.start({ listen, data: ofGateway, ensemble }))
+    const env = { TABKEEPER_LINK: await first.invitation(), NODE_OPTIONS: WITH_TSX.join(' ') }
+    const work = () =>
+      start(['work', fileURLToPath(HANDLERS), '--slots', '1', '--queue', 'q', '--data', ofWorker], { env })
+    const worker = work()
+    await worker.waitFor(/working on/)
+    const task = await first.queue('q').add('copy', new Blob([randomBytes(100_000)]))
+    await task.result()
+    for (const data of [ofKeeper, ofWorker, ofGateway]) await expect.poll(() => filesIn(data), PATIENCE).not.toEqual([])
+    worker.kill('SIGTERM')
+    await worker.exit
+    await first.close()
+
+    const second = await device(shared, { data: ofKeeper })
+    await second.queue('q').delete()
+    work()
+    for (const data of [ofKeeper, ofWorker, ofGateway]) await expect.poll(() => filesIn(data), PATIENCE).toEqual([])
+  }, 120_000)
+})
+
+/** Reopens and compacts a database, so that its keys move from the write-ahead log to a table. */
+async function compact(path: string): Promise<void> {
+  const db = new ClassicLevel(path)
+  await db.open()
+  await db.compactRange('!', '~')
+  await db.close()
+}
+
+describe.each(RELEASES)('a folder of release %s opens whole, where it is', (release: Release) => {
+  const options = { cli: cliOf(release) }
+
+  /** Runs `check` on a copy of the folder as it is, and on the folder after a compaction. */
+  async function inBothStates(top: string, databases: string[], check: (path: string) => Promise<void>): Promise<void> {
+    const warnings = captureWarnings()
+    const copy = folder()
+    writeForeign(top, ['notes.txt'])
+    cpSync(top, copy, { recursive: true })
+    for (const name of databases) await compact(join(top, name))
+    for (const path of [copy, top]) {
+      await check(path)
+      const names = readdirSync(path, { recursive: true, encoding: 'utf8' })
+      expect(names.filter((name) => /tabkeeper-|\.saved-/.test(name))).toEqual([])
+    }
+    expect(warnings).not.toHaveBeenCalled()
+  }
+
+  test('of a gateway', async () => {
+    const data = folder()
+    const command = start(['gateway', ...LISTEN, '--data', data], options)
+    await writeNode(command, options)
+    await kill(command)
+    await inBothStates(data, [''], expectNode)
+  })
+
+  test.runIf(release >= '0.2')('of signal --data', async () => {
+    const top = folder()
+    const command = start(['signal', ...LISTEN, '--data', top, '--first-start'], options)
+    const topic = await found(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
+    command.kill('SIGTERM')
+    await command.exit
+    await inBothStates(top, [''], async (data) => expectFounded((await serve({ data })).url, topic))
+  })
+
+  test.runIf(release >= '0.3')('of signal --keep, and of its backup', async () => {
+    const [top, backup] = [folder(), folder()]
+    const command = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
+    const log = await writeLog(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
+    command.kill('SIGTERM')
+    await command.exit
+    const hasBackup = release >= '0.4'
+    if (hasBackup) expect(await start(['backup', top, backup], options).exit).toEqual([0, null])
+    for (const path of hasBackup ? [top, backup] : [top])
+      await inBothStates(path, ['logs', 'founded'], (keep) => expectLog({ keep }, log))
+  })
+
+  test.runIf(release >= '0.3')('that a gateway and a signaling server share', async () => {
+    const top = folder()
+    const server = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
+    const log = await writeLog(`ws://127.0.0.1:${await server.waitFor(PORT)}`)
+    const gateway = start(['gateway', ...LISTEN, '--data', top], options)
+    await writeNode(gateway, options)
+    server.kill('SIGTERM')
+    await Promise.all([server.exit, kill(gateway)])
+    await inBothStates(
+      top,
+      ['', 'logs'],
+      async (path) => void (await Promise.all([expectNode(path), expectLog({ keep: path }, log)])),
+    )
+  })
+})
