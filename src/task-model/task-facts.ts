@@ -6,7 +6,7 @@ import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
 import { type Replacement, requiredLabels } from './records/capabilities.ts'
 import { lackedSpace } from './records/file-wait.ts'
-import { entryOf, isJobPart, JOB_OPEN } from './records/job-records.ts'
+import { entryOf, isJobPart, JOB_OPEN, retentionOfHead } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
 import { filesOf } from './values/file-part.ts'
@@ -166,7 +166,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     unfit: record.unfit ?? NONE,
     due: dueAt(record, stat),
     expiresAt: record.expires === 0 ? 0 : stat.ctime + record.expires,
-    keptUntil: stat.ctime + record.retention,
+    keptUntil: stat.ctime + (entry.kind === 'head' ? retentionOfHead(record, entry.state) : record.retention),
     timeout: record.timeout,
     bytes: stat.dataLength,
     keepsFiles: record.hasInput === true && record.needs.includes('files'),

@@ -1,0 +1,196 @@
+// Creates the head of a job, or finds the job that a `map` call resumes.
+import { hasCode, KeeperError } from '../../base/errors.ts'
+import { unlessAborted } from '../../client/abort.ts'
+import { warn } from '../../client/known-options.ts'
+import { untilTrue, type Watch } from '../../recipes/node-change.ts'
+import { dataOrNull } from '../../recipes/nodes.ts'
+import { finishEnding } from '../../task-model/job-ending.ts'
+import { type JobKey, ledgerDeletion, readHead, type StoredHead, untilHeadChanges } from '../../task-model/job-nodes.ts'
+import { asHead, headOf, type JobState } from '../../task-model/records/job-records.ts'
+import { isSameCall } from '../../task-model/records/nonce.ts'
+import { limitsOf } from '../../task-model/records/queue-config.ts'
+import { QueueFacts } from '../task-report.ts'
+import { beginsDifferently, type Comparison, compareInputs } from './compare-inputs.ts'
+import type { Opening } from './job.ts'
+import { ageIfExpired, JobLedger } from './job-ledger.ts'
+import { JobTracker } from './job-tracker.ts'
+import { type WriterParts, write } from './job-writer.ts'
+import { dropUnreadable } from './lost-inputs.ts'
+import type { NewJob } from './start-job.ts'
+import type { WriterLock } from './writer-lock.ts'
+
+/**
+ * An incomplete job whose `keepFor` has passed, and that has no open item. It is only kept so that
+ * it can be resumed, and a call with another first input replaces it.
+ */
+interface ExpiredJob extends Comparison {
+  readonly key: JobKey
+  /** The age of its head's znode, in milliseconds. */
+  readonly age: number
+}
+
+export class JobOpening implements Opening {
+  /** Set by `open`. */
+  key!: JobKey
+  decided: Promise<void> | undefined
+  replacing: Promise<void> | undefined
+  readonly #plan: NewJob
+  /** Resolves `decided`. Null unless the first input of an iterator must still decide. */
+  #onDecided: (() => void) | null = null
+
+  constructor(plan: NewJob) {
+    this.#plan = plan
+  }
+
+  /**
+   * Writes the job's head, or waits until the holder of the lock has written it. Rejects with
+   * NodeExists if the id belongs to a job with another name, or with another collection of inputs.
+   */
+  async open(parts: WriterParts, lock: WriterLock): Promise<void> {
+    const { context, paths } = parts
+    const { client } = context
+    const { id, inputs, head, shared, single, signal } = this.#plan
+    const isWrittenOrFree = async (watch: Watch): Promise<boolean> =>
+      (await client.exists(paths.record(id), { watch })) !== null ||
+      (await dataOrNull(client, lock.path, { watch })) === null
+    for (;;) {
+      const hasLock = await lock.tryAcquire(signal)
+      if (hasLock) await write(parts, { id, record: head }, shared, signal)
+      else {
+        parts.place.giveUp()
+        await untilTrue(client, isWrittenOrFree, signal)
+      }
+      const stored = await readHead(client, paths, id)
+      // The holder has stopped without writing the head, or an earlier job is still being ended.
+      if (stored === null || stored.head.ending !== undefined) {
+        await unlessAborted(finishEnding(client, paths, id), signal)
+        continue
+      }
+      await this.#adopt(parts, stored)
+      if (isSameCall(stored.record, head)) return
+      const expired = hasLock ? await this.#findExpired(parts) : null
+      if (expired !== null) {
+        const isUseless = expired.ledger.size === 0 || stored.head.name !== single.name
+        if (isUseless || (inputs.size !== null && (await beginsDifferently(expired)))) {
+          await this.#replace(parts, expired)
+          continue
+        }
+        // `map` must not wait for an iterator, which may only yield once `map` has resolved.
+        if (inputs.size === null) {
+          this.decided = new Promise((resolve) => {
+            this.#onDecided = resolve
+          })
+          return
+        }
+      }
+      return this.#resume(parts, hasLock ? 'holder' : 'standby')
+    }
+  }
+
+  /** Replaces or resumes an expired job, if `open` has left that to an iterator. Needs the lock. */
+  async decide(parts: WriterParts): Promise<void> {
+    if (this.#onDecided === null) return
+    try {
+      // An earlier session may have replaced the job, and missed the reply.
+      if (!(await this.#adoptOwn(parts))) await this.#replaceOrResume(parts)
+    } catch (error) {
+      // The job was deleted, which the writer reports as a cancellation.
+      if (!hasCode(error, 'NoNode') || error.path !== 'id') throw error
+    }
+    this.settle()
+  }
+
+  async #replaceOrResume(parts: WriterParts): Promise<void> {
+    const expired = await this.#findExpired(parts)
+    if (expired === null || !(await this.#beginsDifferently(parts, expired))) return this.#resume(parts, 'holder')
+    this.replacing = this.#replace(parts, expired)
+    await this.replacing
+  }
+
+  /** Makes `key` final. */
+  settle(): void {
+    this.#onDecided?.()
+    this.#onDecided = null
+  }
+
+  /** Makes this job the call's, and reads another job in the way that its numbering demands. */
+  async #adopt({ context, paths }: WriterParts, { prefix, head }: StoredHead): Promise<void> {
+    const { id, inputs, single, sharedDigest } = this.#plan
+    const hasId = sharedDigest !== undefined
+    if (hasId && inputs.sourceJob !== null) {
+      const isOrdered = limitsOf(await new QueueFacts(context, paths).config(), single.group).ordered === true
+      inputs.readSourceJob({ keepsIndexes: head.keepsIndexes === true, isOrdered })
+    }
+    this.key = { job: id, prefix }
+  }
+
+  /** Resolves with true if the head is this call's. */
+  async #adoptOwn(parts: WriterParts): Promise<boolean> {
+    const stored = await readHead(parts.context.client, parts.paths, this.#plan.id)
+    if (stored === null || !isSameCall(stored.record, this.#plan.head)) return false
+    await this.#adopt(parts, stored)
+    return true
+  }
+
+  async #comparison({ context, paths }: WriterParts): Promise<Comparison> {
+    const { id, signal } = this.#plan
+    // A collection stays unread, since any input may still have to be stored.
+    const inputs = this.#plan.inputs.size === null ? this.#plan.inputs : this.#plan.inputs.copyToCompare()
+    const tracker = await new JobTracker(context, paths, this.key).read()
+    return { id, inputs, tracker, ledger: new JobLedger(paths, this.key, inputs), signal }
+  }
+
+  async #findExpired(parts: WriterParts): Promise<ExpiredJob | null> {
+    const { client } = parts.context
+    const age = await ageIfExpired(client, parts.paths, this.key.job)
+    if (age === null) return null
+    const comparison = await this.#comparison(parts)
+    const { tracker, ledger } = comparison
+    if (tracker.head.total !== null || tracker.head.cancelled !== undefined || tracker.progress.open > 0) return null
+    await ledger.read(client, tracker)
+    return { ...comparison, key: this.key, age }
+  }
+
+  /** Like `beginsDifferently`, but resolves with false if the job is cancelled meanwhile. */
+  async #beginsDifferently({ context, paths }: WriterParts, expired: ExpiredJob): Promise<boolean> {
+    const stop = new AbortController()
+    const changed = untilHeadChanges(context.client, paths.record(expired.id), expired.tracker.headVersion, stop.signal)
+    try {
+      return await Promise.race([beginsDifferently(expired), changed.then(() => false)])
+    } finally {
+      stop.abort()
+    }
+  }
+
+  /**
+   * Overwrites the head, unless it has changed. The id never lacks a job, so a task may already have
+   * it in `after`. The old job's tasks have another prefix, and are left to retention.
+   */
+  async #replace(parts: WriterParts, { id, key, age, tracker }: ExpiredJob): Promise<void> {
+    const { head, shared, signal } = this.#plan
+    const record = asHead(head, { ...(headOf(head) as JobState), addedAtAge: age })
+    const also = await ledgerDeletion(parts.context.client, parts.paths, key.prefix)
+    await write(parts, { id, record, replaces: tracker.headVersion, also }, shared, signal)
+    await this.#adoptOwn(parts)
+  }
+
+  async #resume(parts: WriterParts, role: 'holder' | 'standby'): Promise<void> {
+    const { context, paths } = parts
+    const { single, sharedDigest } = this.#plan
+    const comparison = await this.#comparison(parts)
+    const { id, inputs, tracker, ledger } = comparison
+    const { head } = tracker
+    if (head.name !== single.name) {
+      throw new KeeperError('NodeExists', `the job ${id} has tasks of another name`, { path: 'id' })
+    }
+    if ((head.sharedDigest ?? sharedDigest) !== sharedDigest) {
+      warn(`the job ${id} exists with another shared value, which it keeps: use another id, or delete that job first`)
+    }
+    if (inputs.size !== null) {
+      // While another call adds, the ledger is changing. This call compares it when it takes over.
+      if (role === 'holder' || head.total !== null) await ledger.read(context.client, tracker)
+      await compareInputs(comparison)
+    }
+    if (role === 'holder') await dropUnreadable(context, paths, this.key, tracker, ledger)
+  }
+}

@@ -1,0 +1,83 @@
+// A loop gets every result of a job that keeps none.
+
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { removeUnused } from '../../../src/files/maintenance.ts'
+import type { JobResult } from '../../../src/task-client/jobs/job-types.ts'
+import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
+import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
+
+let tabs: FileQueueTabs
+let here: FilePage
+beforeEach(async () => {
+  tabs = new FileQueueTabs()
+  tabs.isInLeadersProcess = true
+  here = await tabs.page()
+  await tabs.until(here.queue.configure({ keep: 0 }))
+})
+afterEach(async () => {
+  vi.restoreAllMocks()
+  await tabs.close()
+  expect(tabs.problems).toEqual([])
+})
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => void here.tab.clock.after(ms, resolve))
+const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at)
+
+async function pass(ms: number): Promise<void> {
+  await tabs.pass(ms, 250)
+  const { store } = tabs.browser
+  await tabs.until(removeUnused(here.tab.client, store, [...store.files.keys()]))
+}
+
+async function indexesOf(results: AsyncIterable<JobResult<unknown>>): Promise<number[]> {
+  const indexes: number[] = []
+  for await (const { index } of results) indexes.push(index)
+  return indexes
+}
+
+test.each([
+  ['today', undefined],
+  ['0.6', RELEASE_0_6],
+])('a loop that stalls gets all files under a dispatcher of %s, and they are deleted later', async (_, release) => {
+  await tabs.dispatch({}, 10_000, false, release)
+  await tabs.until(here.queue.worker({ make: () => photo() }))
+  const job = await tabs.until(here.queue.map('make', numbers(20), { keepFor: 0, batches: false }))
+  const results = job.results()
+  await tabs.until(results.next())
+  await pass(150_000)
+  expect(await tabs.until(indexesOf(results))).toHaveLength(19)
+  tabs.server.wall += 600_000
+  await pass(25_000)
+  expect(tabs.held).toBe(0)
+})
+
+test('an ordered loop gets the files that have waited behind a slow item', async () => {
+  await tabs.dispatch()
+  await tabs.until(here.queue.worker({ make: (n) => sleep(n === 0 ? 40_000 : 0).then(() => photo()) }, { slots: 2 }))
+  const job = await tabs.until(here.queue.map('make', numbers(5), { keepFor: 0 }))
+  const reading = indexesOf(job.results({ ordered: true }))
+  await pass(35_000)
+  expect(await tabs.until(reading)).toEqual(numbers(5))
+})
+
+test('a loop ends without an error if only results that it has got were deleted', async () => {
+  await tabs.dispatch()
+  await tabs.until(here.queue.worker({ wait: (ms: number) => sleep(ms) }))
+  const job = await tabs.until(here.queue.map('wait', [0, 0, 30_000], { keepFor: 0 }))
+  const reading = indexesOf(job)
+  await pass(25_000)
+  const late = tabs.errorOf(indexesOf(job))
+  expect([String(await late), await tabs.until(reading)]).toEqual([expect.stringContaining('2 results'), numbers(3)])
+})
+
+test('a loop writes nothing for results that are kept anyway, or that it reads in time', async () => {
+  await tabs.dispatch()
+  await tabs.until((await tabs.page()).queue.worker({ make: () => photo() }))
+  const setData = vi.spyOn(here.tab.client, 'setData')
+  const kept = (await tabs.until(here.queue.map('make', numbers(12)))).results()
+  await tabs.until(kept.next())
+  await tabs.until(indexesOf(await tabs.until(here.queue.map('make', numbers(12), { keepFor: 0 }))))
+  await pass(10_000)
+  await tabs.until(kept.return())
+  expect(setData.mock.calls.filter(([path]) => path.startsWith('/tk/q/'))).toEqual([])
+})
