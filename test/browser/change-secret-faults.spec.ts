@@ -81,9 +81,10 @@ const TOLD = {
 }
 
 for (const [fault, expected] of Object.entries(TOLD))
-  test(`after ${fault} at each step of changeSecret, a message names a secret that opens @slow`, async ({
-    browsers,
-  }) => {
+  test(`after ${fault} at each step of changeSecret, a message names a secret that opens`, {
+    // The other faults wait for a timeout or for the browser's cache.
+    tag: fault === 'a reload' ? [] : '@slow',
+  }, async ({ browsers }) => {
     const server = HOSTS.leveldb()
     await server.start('--first-start')
     try {

@@ -1,7 +1,7 @@
 import { expect, test } from './fixtures.ts'
 import { inspectPuppet, NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
 
-test('a voter is frozen for long: another replica gets its vote, and the next death does no harm @slow', async ({
+test('a voter is frozen for long: another replica gets its vote, and the next death does no harm', async ({
   server,
 }) => {
   const puppets = new Puppets(server.origin)

@@ -26,14 +26,13 @@ const createEphemeral = ({ page }: Puppet) =>
 const longestPause = ({ page }: Puppet): Promise<number> =>
   page.evaluate(() => Math.max(...window.rings.slice(1).map((at, i) => Math.round(at - (window.rings[i] ?? 0)))))
 
-test('hidden, throttled clients keep their sessions, and fail over when a member dies @slow @whole-browser', async ({
-  server,
-}) => {
+/** The clients stay hidden until one of their timers has paused for more than `pauseMs`. */
+async function hideAndFailOver(origin: string, pauseMs: number): Promise<void> {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-hidden-'))
   const gateway = await Gateway.start({ listen: HERE, data })
   const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] })
   const puppets = new Puppets(
-    server.origin,
+    origin,
     ['--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/1'],
     findWholeChromium,
   )
@@ -63,9 +62,7 @@ test('hidden, throttled clients keep their sessions, and fail over when a member
         setInterval(() => window.rings.push(performance.now()), 1000)
       })
     }
-    // This waits until the browser treats the page without a data channel as one that has been
-    // hidden for long.
-    await expect.poll(() => longestPause(remote), { timeout: 150_000, intervals: [1000] }).toBeGreaterThan(50_000)
+    await expect.poll(() => longestPause(remote), { timeout: 150_000, intervals: [1000] }).toBeGreaterThan(pauseMs)
     console.log(`hidden clients: a timer of 1 s rang ${await longestPause(remote)} ms late`)
     expect(await Promise.all(clients.map(aboutOf))).toEqual(before)
 
@@ -87,4 +84,11 @@ test('hidden, throttled clients keep their sessions, and fail over when a member
     await gateway.close()
     rmSync(data, { recursive: true, force: true })
   }
-})
+}
+
+test('hidden clients fail over when a member dies @whole-browser', ({ server }) => hideAndFailOver(server.origin, 0))
+
+// The browser throttles the timers of a page without a data channel to once a minute.
+test('hidden, throttled clients keep their sessions, and fail over when a member dies @slow @whole-browser', ({
+  server,
+}) => hideAndFailOver(server.origin, 50_000))

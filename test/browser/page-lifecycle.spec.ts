@@ -1,5 +1,6 @@
 import { findChromium, findWholeChromium } from './chromium.ts'
 import { expect, test } from './fixtures.ts'
+import { LONG_SESSION } from './in-page.ts'
 import { inspectPuppet, keepWriting, NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
 
 const stateOf = ({ page }: Puppet) => page.evaluate(() => window.keeper.state)
@@ -62,6 +63,10 @@ const keepCreating = ({ page }: Puppet, path: string): Promise<void> =>
   }, path)
 
 const createdOf = ({ page }: Puppet) => page.evaluate(() => [...window.created])
+
+async function haveCreated(...tabs: readonly Puppet[]): Promise<void> {
+  for (const tab of tabs) await expect.poll(async () => (await createdOf(tab)).length).toBeGreaterThan(10)
+}
 
 /** Those of `names` that this page does not find below `path` after a sync. */
 const missing = async ({ page }: Puppet, path: string, names: readonly string[]): Promise<string[]> => {
@@ -168,7 +173,7 @@ test('a leader frozen for a minute returns as the same replica, and its page get
   const { replica } = await inspectPuppet(leader)
   await keepCreating(other, '/other')
   await keepCreating(leader, '/leader')
-  await pause(1000)
+  await haveCreated(other, leader)
   await leader.freeze()
   await pause(60_000)
   const midway = (await createdOf(other)).length
@@ -189,9 +194,15 @@ test("the leader's renderer is stopped and continued, as by a machine that sleep
   const [other] = tabs.filter((tab) => tab !== leader) as [Puppet]
   await keepCreating(other, '/other')
   await keepCreating(leader, '/leader')
-  await pause(1000)
+  await haveCreated(other, leader)
+  await createMortal(leader)
   process.kill(leader.pid, 'SIGSTOP')
-  await pause(12_000)
+  // The node vanishes when a new leader has ended the session of the stopped page.
+  const isGone = async (): Promise<boolean> => {
+    await window.keeper.sync('/')
+    return (await window.keeper.exists('/mortal')) === null
+  }
+  await expect.poll(() => other.page.evaluate(isGone).catch(() => false)).toBe(true)
   const { leader: second } = await inspectPuppet(other)
   process.kill(leader.pid, 'SIGCONT')
   await renewed(leader)
@@ -331,15 +342,14 @@ test('late back and forward: the replica is freed, and the page gets a new sessi
 })
 
 test('back and forward beside another tab: the session ends immediately and is replaced @whole-browser', async () => {
-  const [tab, sibling] = (await voters(puppets, 'beside', 3, 20_000)) as [Puppet, Puppet, Puppet]
+  const [tab, sibling] = (await voters(puppets, 'beside', 3, LONG_SESSION.sessionTimeout)) as [Puppet, Puppet, Puppet]
   const session = await tab.page.evaluate(() => String(window.keeper.sessionId))
   await noteReturns(tab)
   await createMortal(tab)
   await sibling.page.evaluate(() => window.keeper.sync('/'))
   expect(await sibling.page.evaluate(() => window.keeper.exists('/mortal'))).not.toBeNull()
   await tab.page.goto(`${puppets.origin}/test/browser/pages/platform.html`)
-  // This is long before the session's timeout.
-  await expect.poll(() => sibling.page.evaluate(() => window.keeper.exists('/mortal')), { timeout: 10_000 }).toBeNull()
+  await expect.poll(() => sibling.page.evaluate(() => window.keeper.exists('/mortal'))).toBeNull()
   await goBack(tab)
   // The connections of the page stay open until its goodbye has left. If that takes too long, the
   // browser does not keep the page, and loads it anew.
@@ -357,7 +367,7 @@ test('back and forward beside another tab: the session ends immediately and is r
 // Chromium can crash if it grants a lock to a worker while it freezes that worker.
 test('a page that is left releases no lock that its own worker waits for', async () => {
   const [tab] = (await voters(puppets, 'own', 1)) as [Puppet]
-  // By now the worker has looked at the locks of this browser.
+  // The worker looks at the locks of this browser several times meanwhile.
   await pause(2500)
   const awaited = await tab.page.evaluate(async () => {
     const { held = [], pending = [] } = await navigator.locks.query()
@@ -384,9 +394,10 @@ test('a duplicated tab, and one that a page opened, are replicas of their own', 
   await opened.page.evaluate(() => window.keeper.create('/after').then(() => undefined))
 })
 
-test('pages reload during five elections: all reconnect, and no acknowledged write is lost @slow', async () => {
-  const tabs = await voters(puppets, 'reload', 3)
-  for (let round = 0; round < 5; round++) {
+/** In each round, a second page reloads this many milliseconds after the leader's page. */
+async function reloadDuringElections(delays: readonly number[]): Promise<void> {
+  const tabs = await voters(puppets, 'reload', 3, LONG_SESSION.sessionTimeout)
+  for (const [round, delay] of delays.entries()) {
     const leader = await leaderOf(tabs)
     const others = tabs.filter((tab) => tab !== leader) as [Puppet, Puppet]
     await keepCreating(others[1], `/round-${round}`)
@@ -394,18 +405,24 @@ test('pages reload during five elections: all reconnect, and no acknowledged wri
     const reload = async (tab: Puppet): Promise<void> => {
       await tab.page.reload()
       await tab.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
-      await openKeeper(tab, 'reload')
+      await openKeeper(tab, 'reload', LONG_SESSION.sessionTimeout)
     }
     // The leader's page reloads, and during the election one of the other two does, too.
     const first = reload(leader)
-    await pause(round * 40)
+    await pause(delay)
     await Promise.all([first, reload(others[0])])
     await allVote(tabs)
     const created = await createdOf(others[1])
     for (const tab of tabs) expect(await missing(tab, `/round-${round}`, created)).toEqual([])
     expect(await toldOf(others[1])).not.toContainEqual(expect.stringMatching(/^lost/))
     await others[1].page.evaluate(() => window.keeper.close())
-    await openKeeper(others[1], 'reload')
+    await openKeeper(others[1], 'reload', LONG_SESSION.sessionTimeout)
     await allVote(tabs)
   }
-})
+}
+
+test('pages reload during two elections: all reconnect, and no acknowledged write is lost', () =>
+  reloadDuringElections([0, 80]))
+
+test('pages reload during five elections: all reconnect, and no acknowledged write is lost @slow', () =>
+  reloadDuringElections([0, 40, 80, 120, 160]))

@@ -86,7 +86,7 @@ const openWithCopies = (page: Page, options: Pick<KeeperOpenOptions, 'signaling'
 
 const notices = (page: Page) => page.evaluate(() => window.notices.join('\n'))
 
-test('a gateway is restored, one browser writes, and the other one, which had seen more, joins without mixing @slow', async ({
+test('a gateway is restored, one browser writes, and the other one, which had seen more, joins without mixing', async ({
   browsers,
 }) => {
   const [ann, bob] = (await browsers(2)) as [Page, Page]

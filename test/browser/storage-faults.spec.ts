@@ -11,11 +11,12 @@ declare global {
 const loadFaults = (page: Page) =>
   page.evaluate("import('/test/browser/pages/storage-faults.ts').then((faults) => { window.faults = faults })")
 
-for (const [isPrivate, where] of [
-  [false, 'a folder'],
-  [true, 'IndexedDB @slow'],
-] as const)
-  test(`a job survives the abort of each transaction in turn, with its files in ${where}`, async ({ tabs }) => {
+for (const { which, stride, isPrivate, where } of [
+  { which: 'each', stride: 1, isPrivate: false, where: 'a folder' },
+  { which: 'every third', stride: 3, isPrivate: true, where: 'IndexedDB' },
+  { which: 'each', stride: 1, isPrivate: true, where: 'IndexedDB @slow' },
+])
+  test(`a job survives the abort of ${which} transaction in turn, with its files in ${where}`, async ({ tabs }) => {
     test.setTimeout(600_000)
     const [page] = (await tabs(1)) as [Page]
     await loadFaults(page)
@@ -24,8 +25,8 @@ for (const [isPrivate, where] of [
       await test.step(`transaction ${at}`, () =>
         page.evaluate((given) => window.faults.jobWithAbort(...given), [at, isPrivate] as const))
     )
-      at++
-    console.log(`${at - 1} transactions were aborted`)
+      at += stride
+    console.log(`${(at - 1) / stride} transactions were aborted`)
     expect(at).toBeGreaterThan(15)
   })
 
