@@ -1,4 +1,5 @@
 import { SignalServer } from '../../src/node/index.ts'
+import { LATEST_RELEASE, pageOf, RECENT_RELEASES } from '../fixtures/releases/releases.ts'
 import { removeWebRtc } from './broken-webrtc.ts'
 import { expect, type Page } from './fixtures.ts'
 import { LONG_SESSION, loadRelease, open } from './in-page.ts'
@@ -47,23 +48,26 @@ async function deployAgain(page: Page): Promise<string[]> {
 }
 
 const runFeatures = (page: Page, name: string) =>
-  page.evaluate(async (name) => {
-    const { keeper } = window
-    const queue = keeper.queue(name)
-    await queue.worker({ size: (file) => (file as Blob).size })
-    // A module of handlers is the application's own script. This one comes from another build.
-    const code = `import { serveTasks } from '${origin}/test/fixtures/releases/0.5/page/tabkeeper.js'; serveTasks({ idle: () => 0 })`
-    await (await queue.worker(new URL(URL.createObjectURL(new Blob([code], { type: 'text/javascript' }))))).close()
-    await queue.schedule('daily', { cron: '0 9 * * *' }, { name: 'other', input: 1 })
-    await keeper.services.offer(name, { double: (n: number) => 2 * n })
-    await keeper.inspect()
-    keeper.channel(name).postMessage('hello')
-    return [
-      await keeper.locks.request(name, () => 'locked'),
-      (await keeper.leases.obtain(name, 30_000, { holder: 'leased' }))?.holder,
-      ...(await (await queue.map('size', [new Blob([new Uint8Array(300_000)])])).result()),
-    ]
-  }, name)
+  page.evaluate(
+    async ([name, released]) => {
+      const { keeper } = window
+      const queue = keeper.queue(name)
+      await queue.worker({ size: (file) => (file as Blob).size })
+      // A module of handlers is the application's own script. This one comes from another build.
+      const code = `import { serveTasks } from '${origin}${released}tabkeeper.js'; serveTasks({ idle: () => 0 })`
+      await (await queue.worker(new URL(URL.createObjectURL(new Blob([code], { type: 'text/javascript' }))))).close()
+      await queue.schedule('daily', { cron: '0 9 * * *' }, { name: 'other', input: 1 })
+      await keeper.services.offer(name, { double: (n: number) => 2 * n })
+      await keeper.inspect()
+      keeper.channel(name).postMessage('hello')
+      return [
+        await keeper.locks.request(name, () => 'locked'),
+        (await keeper.leases.obtain(name, 30_000, { holder: 'leased' }))?.holder,
+        ...(await (await queue.map('size', [new Blob([new Uint8Array(300_000)])])).result()),
+      ]
+    },
+    [name, pageOf(LATEST_RELEASE)] as const,
+  )
 const USED = ['locked', 'leased', 300_000]
 
 test('idle pages use every feature after their scripts were removed from the site', async ({
@@ -107,11 +111,13 @@ test('idle pages use every feature after their scripts were removed from the sit
   }
 })
 
-test('an idle tab without signaling links to a tab of another deployment', async ({ tabs }) => {
-  const [page, other] = (await tabs(2)) as [Page, Page]
+test('an idle tab without signaling links to tabs of other deployments', async ({ tabs }) => {
+  const [page] = (await tabs(1)) as [Page]
   await open(page, 'deployed', LONG_SESSION)
+  const others = await tabs(RECENT_RELEASES.length)
   const missed = await deployAgain(page)
   expect(await runFeatures(page, 'a')).toEqual(USED)
-  await open(await loadRelease(other, '0.5'), 'deployed')
+  for (const [at, release] of RECENT_RELEASES.entries())
+    await open(await loadRelease(others[at] as Page, release), 'deployed')
   expect(missed).toEqual([])
 })

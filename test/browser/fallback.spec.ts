@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Keeper } from '../../src/index.ts'
 import { SignalServer } from '../../src/node/index.ts'
+import { RECENT_RELEASES } from '../fixtures/releases/releases.ts'
 import { freePort, Program } from '../integration/servers/process.ts'
 import { FAULTS, Firewall, hideCandidates, removeWebRtc } from './broken-webrtc.ts'
 import { expect, type Page } from './fixtures.ts'
@@ -128,12 +129,13 @@ for (const side of ['dials', 'is dialed']) {
       await expect.poll(() => firewall.dropped > 0).toBe(firewall.passes !== 'all')
     })
 
-  test(`all roles are relayed if the side that ${side} is of 0.5`, async ({ browsers, servers }) => {
-    const [owner, visitor] = (await browsers(2)) as [Page, Page]
-    await (await loadRelease(side === 'dials' ? visitor : owner, '0.5')).evaluate(hideCandidates)
-    await meet(owner, visitor, await servers.signal())
-    await expectAllToWork(owner, visitor)
-  })
+  for (const release of RECENT_RELEASES)
+    test(`all roles are relayed if the side that ${side} is of ${release}`, async ({ browsers, servers }) => {
+      const [owner, visitor] = (await browsers(2)) as [Page, Page]
+      await (await loadRelease(side === 'dials' ? visitor : owner, release)).evaluate(hideCandidates)
+      await meet(owner, visitor, await servers.signal())
+      await expectAllToWork(owner, visitor)
+    })
 }
 
 async function signalWith(options: object, atEnd: (end: () => unknown) => void): Promise<string> {

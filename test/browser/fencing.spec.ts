@@ -4,10 +4,13 @@ import { pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open } from './in-page.ts'
 
-/** A release, or the way in which this build fences. */
-type Owner = 'mark' | 'version' | '0.4' | '0.5'
+/** The way in which this build fences, or a release. Since 0.6, WebKit fences by a mark. */
+type Owner = 'mark' | 'version' | '0.4' | '0.5' | '0.6' | '0.6 mark'
 
-/** Each of today's owners follows and precedes both of them, and 0.5. The founder allows a journal. */
+/**
+ * Each of today's owners follows and precedes both of them, 0.5, and its own kind of 0.6. The founder
+ * allows a journal.
+ */
 const OWNERS: readonly Owner[] = [
   'mark',
   '0.4',
@@ -20,6 +23,11 @@ const OWNERS: readonly Owner[] = [
   'mark',
   '0.5',
   'mark',
+  '0.6 mark',
+  'mark',
+  'version',
+  '0.6',
+  'version',
 ]
 
 async function openAs(context: BrowserContext, owner: Owner, realm: number, hasJournal: boolean): Promise<Page> {
@@ -27,7 +35,7 @@ async function openAs(context: BrowserContext, owner: Owner, realm: number, hasJ
     const { request } = LockManager.prototype
     LockManager.prototype.request = function (name, ...rest) { return request.call(this, '${realm}|' + name, ...rest) }
     self.BroadcastChannel = class extends BroadcastChannel { constructor(name) { super('${realm}|' + name) } }
-    if (${owner === 'mark'}) Object.defineProperty(navigator, 'userAgent', { value: 'AppleWebKit/605' })`
+    if (${owner.endsWith('mark')}) Object.defineProperty(navigator, 'userAgent', { value: 'AppleWebKit/605' })`
   // A journal is used without the minute for which a new file waits, or never.
   const inWorker = `${everywhere}
     const plain = setTimeout
@@ -39,7 +47,11 @@ async function openAs(context: BrowserContext, owner: Owner, realm: number, hasJ
     self.Worker = class extends Worker {
       constructor(url, options) { super(urlOf('import "' + urlOf(${JSON.stringify(inWorker)}) + '"; import "' + url + '"'), options) }
     } }`)
-  await page.goto(owner === 'mark' || owner === 'version' ? '/test/browser/pages/blank.html' : pageOf(owner))
+  await page.goto(
+    owner === 'mark' || owner === 'version'
+      ? '/test/browser/pages/blank.html'
+      : pageOf(owner === '0.6 mark' ? '0.6' : owner),
+  )
   await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   await open(page, 'fenced')
   return page

@@ -79,15 +79,16 @@ test('the whole browser ends while acknowledged writes are in journals only: one
   expect(await childrenOf(alone, '/kept')).toEqual(TWENTY)
 })
 
-test('the writes in the journal of the only tab of 0.5 open in the current build', async ({ profile }) => {
-  const [old] = (await journaled(profile, 'journal', 1, '0.5')) as [Page]
-  await writeTwenty(old)
-  await profile.restart()
-  const [today] = (await profile.tabs(1)) as [Page]
-  expect(Math.max(...(await journals(today)))).toBeGreaterThan(EMPTY_BYTES)
-  await open(today, 'journal')
-  expect(await childrenOf(today, '/kept')).toEqual(TWENTY)
-})
+for (const release of RECENT_RELEASES)
+  test(`the writes in the journal of the only tab of ${release} open in the current build`, async ({ profile }) => {
+    const [old] = (await journaled(profile, 'journal', 1, release)) as [Page]
+    await writeTwenty(old)
+    await profile.restart()
+    const [today] = (await profile.tabs(1)) as [Page]
+    expect(Math.max(...(await journals(today)))).toBeGreaterThan(EMPTY_BYTES)
+    await open(today, 'journal')
+    expect(await childrenOf(today, '/kept')).toEqual(TWENTY)
+  })
 
 for (const [build, path] of [
   ['this build', '/test/browser/pages/blank.html'],
