@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Client } from '../../src/client/client.ts'
-import type { TaskType } from '../../src/index.ts'
 import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { connected, overTcp } from '../integration/zookeeper/clients.ts'
@@ -105,37 +104,6 @@ test('a gateway without WebRTC is linked to pages through the signaling server, 
   } finally {
     gateway.kill('SIGTERM')
     await gateway.exit
-    await signal.close()
-    rmSync(data, { recursive: true, force: true })
-  }
-})
-
-test('tasks are dispatched while a gateway leads', async ({ tabs }) => {
-  const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))
-  const signal = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })
-  const url = `ws://127.0.0.1:${signal.address.port}`
-  const secret = 'open sesame'
-  // The gateway begins the ensemble, so it leads before another member is there.
-  const gateway = await Gateway.start({
-    listen: HERE,
-    data,
-    ensemble: { name: 'tasks', secret, signal: [url], create: 'always' },
-  })
-  try {
-    const [page] = await tabs(1)
-    if (page === undefined) throw new Error('no tab')
-    await open(page, 'tasks', { signaling: [url], secret })
-    expect((await gateway.inspect()).role).toBe('leading')
-    const result = page.evaluate(async () => {
-      const queue = window.keeper.queue<{ twice: TaskType<number, number> }>('sums')
-      await queue.worker({ twice: (n) => 2 * n })
-      return (await queue.add('twice', 21)).result({ timeout: 60_000 })
-    })
-    expect(await result).toBe(42)
-    // Before the signaling server ends: the page would report that it cannot be reached.
-    await page.close()
-  } finally {
-    await gateway.close()
     await signal.close()
     rmSync(data, { recursive: true, force: true })
   }

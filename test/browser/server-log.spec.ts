@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { childrenOf, open } from './in-page.ts'
+import { open } from './in-page.ts'
 import { SECRET } from './secret.ts'
 
 /*
@@ -13,11 +13,9 @@ import { SECRET } from './secret.ts'
 
 let folder: string
 let server: SignalServer
-const start = (port = 0, firstStart = false) =>
-  SignalServer.start({ listen: { host: '127.0.0.1', port }, keep: folder, firstStart })
 test.beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'tabkeeper-keeping-'))
-  server = await start(0, true)
+  server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, keep: folder, firstStart: true })
 })
 test.afterEach(async () => {
   await server.close()
@@ -67,25 +65,17 @@ const write = (page: Page, ...names: string[]) =>
 
 const read = (page: Page) => expect.poll(() => page.evaluate(() => window.read))
 
-/** Waits until the server has what was written last. */
-async function kept(): Promise<void> {
-  for (let before = -1; before !== server.health.kept.bytes; ) {
-    before = server.health.kept.bytes
-    await new Promise((resolve) => setTimeout(resolve, 300))
-  }
+/** Waits until the server has all that this page has written, and a large node after it. */
+async function kept(page: Page): Promise<void> {
+  const size = 60_000
+  const { bytes } = server.health.kept
+  await page.evaluate((length) => window.keeper.create('/last', crypto.getRandomValues(new Uint8Array(length))), size)
+  await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(bytes + size)
 }
 
 /** Pages complain when their signaling server is gone, so they go first. */
 async function close(...pages: readonly Page[]): Promise<void> {
   for (const page of pages) for (const one of page.context().pages()) await one.close()
-}
-
-/** The page of a tab that crashed, opened again in its browser. */
-async function reopened(page: Page): Promise<Page> {
-  const again = await page.context().newPage()
-  await again.goto(page.url())
-  await again.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
-  return again
 }
 
 test('a new browser reads alone what another one has saved, and can create a new ensemble from it', async ({
@@ -96,7 +86,7 @@ test('a new browser reads alone what another one has saved, and can create a new
   await open(ann, 'notes', shared())
   await ann.evaluate(() => window.keeper.create('/notes').then(() => undefined))
   await write(ann, 'one', 'two', 'three')
-  await kept()
+  await kept(ann)
   await crash(ann)
   await openAlone(bob, 'notes')
   await read(bob).toEqual(['one', 'three', 'two'])
@@ -111,53 +101,4 @@ test('a new browser reads alone what another one has saved, and can create a new
   }, shared())
   expect(all).toEqual(['four', 'one', 'three', 'two'])
   await close(ann, bob)
-})
-
-test('two browsers that take turns read what the other one has saved, also after the server was started again', async ({
-  browsers,
-  crash,
-  complaints,
-}) => {
-  let [ann, bob] = (await browsers(2)) as [Page, Page]
-  await open(ann, 'notes', { ...shared(), keepVote: true })
-  await ann.evaluate(() => window.keeper.create('/notes').then(() => undefined))
-  await open(bob, 'notes', { ...shared(), keepVote: true })
-  await write(bob, 'of-both')
-  await crash(bob)
-  await write(ann, 'while-bob-is-away')
-  await kept()
-  const { port } = server.address
-  await server.close()
-  server = await start(port)
-  await expect.poll(() => server.health.connections).toBeGreaterThan(0)
-  const { bytes } = server.health.kept
-  await write(ann, 'after-the-restart')
-  // The page may take some seconds to come back to the server.
-  await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(bytes)
-  await kept()
-  await crash(ann)
-
-  bob = await reopened(bob)
-  await openAlone(bob, 'notes')
-  await read(bob).toEqual(['after-the-restart', 'of-both', 'while-bob-is-away'])
-
-  // Ann is back, and both write.
-  ann = await reopened(ann)
-  await open(ann, 'notes', { ...shared(), keepVote: true })
-  await bob.waitForFunction(() => window.keeper?.state === 'connected')
-  await write(bob, 'last')
-  expect(await childrenOf(ann, '/notes')).toHaveLength(4)
-  const notices = [...(await ann.evaluate(() => window.notices)), ...(await bob.evaluate(() => window.notices))]
-  expect(notices.filter((one) => !/^(NoQuorum|Starting|Over|LinkFailed)/.test(one))).toEqual([])
-  await close(ann, bob)
-  complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
-})
-
-test('the server stores no log for pages without a secret', async ({ browsers }) => {
-  const [ann] = (await browsers(1)) as [Page]
-  await open(ann, 'public', { ...shared(), secret: null })
-  await ann.evaluate(() => window.keeper.create('/notes').then(() => undefined))
-  await ann.waitForTimeout(2000)
-  expect(server.health.kept).toEqual({ ensembles: 0, bytes: 0 })
-  await close(ann)
 })

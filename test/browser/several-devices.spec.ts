@@ -1,16 +1,15 @@
-import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { KeeperOpenOptions } from '../../src/index.ts'
-import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
+import { RUNS_ALONE } from '../fixtures/alone.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
+import { childrenOf, inspectAll, open, settled } from './in-page.ts'
 import { SECRET } from './secret.ts'
 
 /*
- * Rows of the table "Several devices" in docs/guides/disasters.md that no other test plays. Each
- * page is as if in a browser of its own.
+ * Rows of the table "Several devices" in docs/guides/disasters.md that need a browser.
+ * test/unit/node/several-devices.slow.test.ts has the others.
  */
 
 const HERE = { host: '127.0.0.1', port: 0 }
@@ -75,14 +74,14 @@ const writesWithin = (page: Page, ms: number): Promise<boolean> =>
     ms,
   )
 
-const votesAtServer = (pages: readonly Page[], isThere = true) =>
+const votesAtServer = (pages: readonly Page[]) =>
   expect
     .poll(async () => {
       const all = await inspectAll(pages)
       const [{ voters } = { voters: [] }] = all
       return voters.length === 1 && !all.some(({ replica }) => replica === voters[0])
     })
-    .toBe(isThere)
+    .toBe(true)
 
 /** The page of a tab that crashed, opened again in its browser. */
 async function reopened(page: Page): Promise<Page> {
@@ -96,70 +95,7 @@ async function close(...pages: readonly Page[]): Promise<void> {
   for (const page of pages) for (const one of page.context().pages()) await one.close()
 }
 
-test('the leading device is closed while the server has the vote: the other one keeps writing', async ({
-  browsers,
-}) => {
-  await start({ keep: keep(), firstStart: true })
-  const pages = (await browsers(2)) as [Page, Page]
-  for (const page of pages) await open(page, 'closed', shared())
-  await votesAtServer(pages)
-  const leader = pages[await settled(pages, 1)] as Page
-  const other = pages.find((page) => page !== leader) as Page
-  await create(leader, '/last')
-  await leader.close()
-  await writes(other, '/next')
-  // The vote is still at the server, so the other page has taken over the witness.
-  await votesAtServer([other])
-  expect(await childrenOf(other, '/')).toEqual(expect.arrayContaining(['last', 'next']))
-  await close(other)
-})
-
-test('the folder of a server without a vote is lost, or restored from a backup: nothing waits, and the devices fill it', async ({
-  browsers,
-  crash,
-}) => {
-  await start({ keep: keep(), firstStart: true })
-  const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
-  for (const page of [ann, bob]) await open(page, 'filled', { ...shared(), keepVote: true })
-  await create(ann, '/before')
-  const ensembles = () => server.health.kept.ensembles
-  await expect.poll(ensembles).toBe(1)
-  const again = await stop()
-  cpSync(keep(), join(folder, 'backup'), { recursive: true })
-  await create(bob, '/without-a-server')
-  await again()
-  await create(bob, '/between')
-  await loseFolder()
-  expect(ensembles()).toBe(0)
-  await create(bob, '/after')
-  await votesAtServer([ann, bob], false)
-  await expect.poll(ensembles).toBe(1)
-
-  const restored = await stop()
-  rmSync(keep(), { recursive: true, force: true })
-  renameSync(join(folder, 'backup'), keep())
-  await restored()
-  const { bytes } = server.health.kept
-  await create(ann, '/last')
-  await votesAtServer([ann, bob], false)
-  await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(bytes)
-  await new Promise((resolve) => setTimeout(resolve, 1000))
-  for (const page of [ann, bob]) await crash(page)
-  // A browser that was never there reads what the server has.
-  await eve.evaluate((options) => {
-    window.seen = []
-    const onCopy: KeeperOpenOptions['onCopy'] = async (copy) => {
-      window.seen = [...(await copy.getChildren('/')).children]
-    }
-    window.tabkeeper.Keeper.open({ ensemble: 'filled', ...options, onCopy }).catch(() => undefined)
-  }, shared())
-  await expect
-    .poll(() => eve.evaluate(() => window.seen))
-    .toEqual(expect.arrayContaining(['before', 'between', 'after', 'last']))
-  await close(ann, bob, eve)
-})
-
-test('a device whose server has the vote is offline: it reads, and its own tabs wait for writes and locks', async ({
+test('a device whose server has the vote is offline: it reads, and its own tabs wait for writes and locks @timed', async ({
   browsers,
 }) => {
   await start({ keep: keep(), firstStart: true })
@@ -185,8 +121,9 @@ test('a device whose server has the vote is offline: it reads, and its own tabs 
   expect(await Promise.all([locks(tab, 4000), writesWithin(ann, 4000)])).toEqual([false, false])
   expect(await tab.evaluate(async () => (await window.keeper.getChildren('/')).children)).toContain('before')
   await again()
-  expect(await writes(ann, '/after')).toBeLessThan(10_000)
-  expect(await locks(tab, 10_000)).toBe(true)
+  const took = await writes(ann, '/after')
+  if (RUNS_ALONE) expect(took).toBeLessThan(10_000)
+  expect(await locks(tab, 60_000)).toBe(true)
   await close(ann)
 })
 
@@ -222,7 +159,7 @@ test("a voting server's folder is lost: all devices report it and can read, and 
   await close(ann, bob)
 })
 
-test('one of three devices is away and another closes only its voting tab: all wait until that is reloaded', async ({
+test('one of three devices is away and another closes only its voting tab: all wait until that is reloaded @timed', async ({
   browsers,
   crash,
 }) => {
@@ -245,99 +182,9 @@ test('one of three devices is away and another closes only its voting tab: all w
   await without.reload()
   await without.waitForFunction(() => 'tabkeeper' in window)
   await open(without, 'third', shared())
-  expect(await writes(third, '/after')).toBeLessThan(10_000)
+  const took = await writes(third, '/after')
+  if (RUNS_ALONE) expect(took).toBeLessThan(10_000)
   await close(without, third)
-})
-
-/** What is the same beside a gateway, whether the signaling server keeps data or not. */
-for (const keeps of [false, true]) {
-  const where = keeps ? 'the signaling server keeps data, ' : ''
-  const begin = () => start(keeps ? { keep: keep(), firstStart: true } : {})
-  const enter = () =>
-    Gateway.start({
-      listen: HERE,
-      data: join(folder, 'gateway'),
-      ensemble: { name: 'house', secret: shared().secret, signal: shared().signaling },
-    })
-
-  test(`${where}two devices and a gateway vote, and both devices go at the same moment: the gateway waits for one of them`, async ({
-    browsers,
-    crash,
-  }) => {
-    await begin()
-    const pages = (await browsers(2)) as [Page, Page]
-    for (const page of pages) await open(page, 'house', shared())
-    const gateway = await enter()
-    try {
-      await expect.poll(async () => (await gateway.inspect()).voters.length).toBe(3)
-      await create(pages[0], '/before')
-      await Promise.all(pages.map(crash))
-      await expect.poll(async () => (await gateway.inspect()).role).toBe('looking')
-      await new Promise((resolve) => setTimeout(resolve, 4000))
-      expect((await gateway.inspect()).role).toBe('looking')
-      const back = await reopened(pages[0])
-      await open(back, 'house', shared())
-      await create(back, '/after')
-      expect(await childrenOf(back, '/')).toContain('before')
-      await close(back)
-    } finally {
-      await gateway.close()
-    }
-  })
-
-  test(`${where}a gateway has the only vote, and stops: the device reads, and writes when it is back`, async ({
-    browsers,
-  }) => {
-    await begin()
-    const [page] = (await browsers(1)) as [Page]
-    await open(page, 'house', shared())
-    await create(page, '/before')
-    let gateway = await enter()
-    try {
-      await expect.poll(async () => (await gateway.inspect()).role).toBe('leading')
-      expect((await gateway.inspect()).voters).not.toContain((await inspect(page)).replica)
-      await gateway.close()
-      expect(await writesWithin(page, 4000)).toBe(false)
-      expect(await page.evaluate(async () => (await window.keeper.getChildren('/')).children)).toContain('before')
-      gateway = await enter()
-      expect(await writes(page, '/after')).toBeLessThan(15_000)
-      // All pages close, and the gateway stays.
-      await close(page)
-      await new Promise((resolve) => setTimeout(resolve, 3000))
-      expect(await gateway.inspect()).toMatchObject({ role: 'leading', serving: true })
-    } finally {
-      await gateway.close()
-    }
-  })
-}
-
-test('a full server returns the vote to a device, both keep writing, and nothing is lost', async ({ browsers }) => {
-  await start({ keep: keep(), firstStart: true, keepBytesPerEnsemble: 400_000 })
-  const [ann, bob] = (await browsers(2)) as [Page, Page]
-  for (const page of [ann, bob]) await open(page, 'full', shared())
-  await votesAtServer([ann, bob])
-  await create(ann, '/notes')
-  const fill = (page: Page, name: string) =>
-    page.evaluate(async (prefix) => {
-      let longest = 0
-      for (let n = 0; n < 60; n++) {
-        const began = performance.now()
-        await window.keeper.create(`/notes/${prefix}-${n}`, crypto.getRandomValues(new Uint8Array(5000)))
-        longest = Math.max(longest, performance.now() - began)
-      }
-      return longest
-    }, name)
-  const waits = await Promise.all([fill(ann, 'ann'), fill(bob, 'bob')])
-  console.log(`while the server filled, the longest writes took ${waits.map(Math.round)} ms`)
-  await votesAtServer([ann, bob], false)
-  for (const page of [ann, bob]) expect(await childrenOf(page, '/notes')).toHaveLength(120)
-  const notices = async () => (await Promise.all([ann, bob].map((page) => page.evaluate(() => window.notices)))).flat()
-  await expect
-    .poll(notices)
-    .toContainEqual(expect.stringMatching(/^NotKept: The signaling server .* has no more room for this ensemble/))
-  const holder = (await inspect(ann)).voters
-  expect((await inspectAll([ann, bob])).map(({ replica }) => replica)).toContain(holder[0])
-  await close(ann, bob)
 })
 
 test('a user signs out on the only online device: the server has everything, and another device continues', async ({

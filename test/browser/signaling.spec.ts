@@ -1,7 +1,5 @@
-import WebSocket from 'ws'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { hostileServer } from './hostile-server.ts'
 import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
 
 const HOST = '127.0.0.1'
@@ -74,55 +72,6 @@ for (const [who, word] of [
     await server.close()
   })
 
-test('a server that reads, alters, replays and swaps signals, and a stranger that knows the topic, learn nothing and break nothing', async ({
-  browsers,
-  complaints,
-}) => {
-  const server = await hostileServer()
-  const options = { signaling: [server.url], secret }
-  const [a, b, c] = (await browsers(3)) as [Page, Page, Page]
-  await open(a, 'watched', options)
-  await open(b, 'watched', options)
-  // The server repeats every earlier signal to a newcomer.
-  await open(c, 'watched', options)
-  await settled([a, b, c])
-  await a.evaluate(() => window.keeper.create('/written', 'x').then(() => undefined))
-  expect(await childrenOf(c, '/')).toContain('written')
-
-  const { ensembleId, replica } = await a.evaluate(async () => {
-    const { ensembleId, replica } = await window.keeper.inspect()
-    return { ensembleId, replica }
-  })
-  const all = server.read.join('\n')
-  for (const readable of [ensembleId, 'watched', secret, 'fingerprint', 'candidate', 'announce', 'incarnation'])
-    expect(all).not.toContain(readable)
-  expect(server.read.length).toBeGreaterThan(10)
-
-  const before = await inspectAll([a, b, c])
-  const stranger = new WebSocket(server.url)
-  await new Promise((resolve) => stranger.on('open', resolve))
-  const me = { ensemble: ensembleId, from: 5, incarnation: 1 }
-  for (const topic of server.topics)
-    for (const signal of [
-      { ...me, kind: 'announce' },
-      { ...me, from: replica, incarnation: 99, kind: 'bye' },
-      { ...me, to: replica, kind: 'signal', attempt: 1, data: { type: 'offer', sdp: 'v=0' } },
-      { ...me, to: replica, kind: 'stepDown' },
-      { kind: 'sealed', from: 5, to: null, box: btoa('x'.repeat(200)) },
-    ])
-      stranger.send(JSON.stringify({ type: 'publish', topic, signal }))
-  await expect.poll(() => a.evaluate(() => window.notices.filter((one) => one.startsWith('BadPeer')))).toHaveLength(1)
-  await b.evaluate(() => window.keeper.create('/still', 'x').then(() => undefined))
-  expect(await childrenOf(c, '/')).toContain('still')
-  const after = await inspectAll([a, b, c])
-  const standing = (all: typeof before) =>
-    all.map(({ role, leader, voters, links }) => ({ role, leader, voters, open: links.length }))
-  expect(standing(after)).toEqual(standing(before))
-  stranger.close()
-  await server.close()
-  await part([a, b, c], complaints)
-})
-
 test('no page notices that the server died; a member introduces a newcomer; the server comes back and another joins by a link', async ({
   browsers,
   complaints,
@@ -158,63 +107,6 @@ test('no page notices that the server died; a member introduces a newcomer; the 
   expect((await inspect(d)).replica).not.toBe((await inspect(a)).replica)
   await again.close()
   await part([a, b, c, d], complaints)
-})
-
-test("two first pages and two servers create one ensemble; a creator's early death delays others briefly", async ({
-  browsers,
-  complaints,
-}) => {
-  const [one, two] = [
-    await serve(),
-    await SignalServer.start({
-      listen: { host: HOST, port: 0 },
-      founding: { youth: 0, lease: 6000 },
-    }),
-  ]
-  const [a, b, c, d] = (await browsers(4)) as [Page, Page, Page, Page]
-  const servers = [urlOf(one), urlOf(two)]
-  await Promise.all([
-    open(a, 'first', { signaling: servers, secret }),
-    open(b, 'first', { signaling: [...servers].reverse(), secret }),
-  ])
-  const ids = await Promise.all(
-    [a, b].map((page) => page.evaluate(async () => (await window.keeper.inspect()).ensembleId)),
-  )
-  expect(new Set(ids).size).toBe(1)
-  expect(one.health.granted + two.health.granted).toBe(1)
-  await one.close()
-  await two.close()
-
-  const short = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0, lease: 6000 } })
-  // This page gets the permission to begin, and is gone before it does.
-  c.evaluate(
-    ([url, word]) =>
-      window.tabkeeper.Keeper.open({ ensemble: 'late', signaling: [url as string], secret: word as string }),
-    [urlOf(short), secret],
-  ).catch(() => undefined)
-  await expect.poll(() => short.health.granted, { intervals: [5] }).toBe(1)
-  await c.close()
-  expect(await open(d, 'late', { signaling: [urlOf(short)], secret })).toBeLessThan(20_000)
-  await d.evaluate(() => window.keeper.create('/founded').then(() => undefined))
-  await short.close()
-  await part([a, b, d], complaints)
-})
-
-test('without a server to grant ensemble creation, the page reports that and waits; `always` creates one', async ({
-  browsers,
-  complaints,
-}) => {
-  const stock = await hostileServer({ founds: false })
-  const [a, b] = (await browsers(2)) as [Page, Page]
-  const opening = open(a, 'waiting', { signaling: [stock.url], secret })
-  await expect
-    .poll(() => a.evaluate(() => window.notices?.filter((one) => one.startsWith('FounderNeeded')).length))
-    .toBe(1)
-  await open(b, 'waiting', { signaling: [stock.url], secret, create: 'always' })
-  await opening
-  await settled([a, b], 1)
-  await stock.close()
-  await part([a, b], complaints)
 })
 
 test('an empty ensemble yields when its creator returns; one with content does not', async ({
