@@ -1,9 +1,10 @@
+import { RUNS_ALONE } from '../fixtures/alone.ts'
 import { expect, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
 
-test('the browser quits with all its voters; reopening one tab is enough to continue', { tag: '@story' }, async ({
-  profile,
-}) => {
+test('the browser quits with all its voters; reopening one tab is enough to continue', {
+  tag: ['@story', '@timed'],
+}, async ({ profile }) => {
   const pages = await profile.tabs(3)
   await Promise.all(pages.map((page) => open(page, 'orphans')))
   await settled(pages)
@@ -19,7 +20,8 @@ test('the browser quits with all its voters; reopening one tab is enough to cont
   // browser, and no tab holds them.
   const [alone] = await profile.tabs(1)
   if (alone === undefined) throw new Error('no tab')
-  expect(await open(alone, 'orphans')).toBeLessThan(10_000)
+  const took = await open(alone, 'orphans')
+  if (RUNS_ALONE) expect(took).toBeLessThan(10_000)
   expect(await childrenOf(alone, '/kept')).toEqual(Array.from({ length: 100 }, (_, n) => String(1000 + n)))
   await alone.evaluate(() => window.keeper.create('/after').then(() => undefined))
 

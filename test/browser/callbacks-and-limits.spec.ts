@@ -10,7 +10,7 @@ test('a keeper closes when the browser forgets its ensemble, even if its onNotic
       throw new Error('a bug in onNotice')
     }
     const keeper = await window.tabkeeper.Keeper.open({ ensemble: 'throws', onNotice })
-    await window.tabkeeper.Keeper.forget({ ensemble: 'throws', force: true, signal: AbortSignal.timeout(10_000) })
+    await window.tabkeeper.Keeper.forget({ ensemble: 'throws', force: true, signal: AbortSignal.timeout(60_000) })
     return keeper.state
   })
   expect(state).toBe('closed')

@@ -69,13 +69,14 @@ test('pages of several browsers, with and without a replica, send messages, make
   await a.evaluate(async () => {
     const photo = async (width: number, signal: AbortSignal) => {
       if (width === 0) throw new RangeError('too small')
+      if (width === -2) window.kept = 'called'
       if (width < 0) return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
       return new Blob(['x'.repeat(width)], { type: 'image/png' })
     }
     await window.keeper.services.offer('camera', { label: 'front', photo })
   })
   const called = await thin.evaluate(async () => {
-    const camera = await window.keeper.services.get<Camera>('camera', { timeout: 5000 })
+    const camera = await window.keeper.services.get<Camera>('camera', { timeout: 60_000 })
     const photo = await camera.photo(300_000)
     const small = await camera.photo(0).catch((error: Error) => `${error.name}: ${error.message}`)
     const late = await camera.photo(-1, AbortSignal.timeout(50)).catch((error: Error) => error.name)
@@ -85,9 +86,9 @@ test('pages of several browsers, with and without a replica, send messages, make
 
   const endless = b.evaluate(async () => {
     const camera = await window.keeper.services.get<Camera>('camera')
-    return camera.photo(-1, new AbortController().signal).catch((error: { code: string }) => error.code)
+    return camera.photo(-2, new AbortController().signal).catch((error: { code: string }) => error.code)
   })
-  await b.waitForTimeout(300)
+  await expect.poll(() => a.evaluate(() => window.kept)).toBe('called')
   await crash(a)
   expect(await endless).toBe('ConnectionLoss')
   await expect.poll(() => heard(c)).toEqual(['to all', 'a has left'])

@@ -1,6 +1,6 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { open, settled } from './in-page.ts'
+import { inspect, open, settled } from './in-page.ts'
 import { SECRET } from './secret.ts'
 
 /*
@@ -49,13 +49,26 @@ async function back({ page, device }: Person): Promise<Person> {
 const write = ({ page }: Person, text: string) =>
   page.evaluate((to) => window.keeper.create(to).then(() => undefined), text)
 
-test('of two people, the one who closes the browser last can write alone when it is opened again', async ({
+/** Waits until the page leads, and has noticed that the other one is gone. */
+const isLeftAlone = ({ page }: Person): Promise<void> =>
+  expect
+    .poll(
+      async () => {
+        const { role, links } = await inspect(page)
+        return { role, isLinked: links.some(({ state }) => state === 'open') }
+      },
+      { intervals: [20] },
+    )
+    .toEqual({ role: 'leading', isLinked: false })
+
+// A closing page has only 100 ms to hand over its vote.
+test('of two people, the one who closes the browser last can write alone when it is opened again @alone', async ({
   browsers,
 }) => {
   const [holder, heir] = await together(await browsers(2), 'one after the other')
   await write(heir, '/together')
   await holder.page.close()
-  await heir.page.waitForTimeout(200)
+  await isLeftAlone(heir)
   await heir.page.close()
   const alone = await back(heir)
   await openAt(alone, 'one after the other')
@@ -63,7 +76,7 @@ test('of two people, the one who closes the browser last can write alone when it
 
   const [first, last] = await together(await browsers(2), 'the other way round')
   await last.page.close()
-  await first.page.waitForTimeout(200)
+  await isLeftAlone(first)
   await first.page.close()
   const again = await back(first)
   await openAt(again, 'the other way round')

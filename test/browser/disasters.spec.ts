@@ -68,7 +68,7 @@ test.describe('severe failures in one browser', () => {
     await frozen.freeze()
     await crashed.crash()
     await keepWriting(alive, '/w')
-    await alive.page.waitForFunction(() => window.writes.length > 20, { polling: 50, timeout: 60_000 })
+    await alive.page.waitForFunction(() => window.writes.length > 20, { polling: 50 })
     expect(await stateOf(alive)).toBe('connected')
     expect(await alive.page.evaluate(() => window.told.filter((one) => one.startsWith('lost')))).toEqual([])
     await frozen.thaw()

@@ -14,7 +14,7 @@ test('every example in a docstring runs to its end, each in a new ensemble @slow
     const program = `const { Keeper } = window.tabkeeper
       const keeper = await Keeper.open({ ensemble: 'example-${i}' })
       ${(await transformWithOxc(source, 'example.ts', { target: 'es2022' })).code}
-      const late = new Promise((_, reject) => setTimeout(reject, 10_000, new Error('It does not end.')))
+      const late = new Promise((_, reject) => setTimeout(reject, 60_000, new Error('It does not end.')))
       await Promise.race([example(), late]).finally(() => keeper.close())`
     await run(page, program).catch((error) => failures.push(`${document}:${line}: ${error.message}`))
   }

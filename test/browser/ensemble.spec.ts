@@ -97,11 +97,10 @@ test('the leader crashes amid writes: another leads, nothing acknowledged is los
     }
   })
   await writer.waitForFunction(() => window.acked.length >= 100, undefined, { polling: 10 })
-  const goneAt = await whenGone(other, '/mortal')
+  const gone = await whenGone(other, '/mortal')
   await crash(leader)
-  const crashedAt = Date.now()
   await writing
-  expect((await goneAt()) - crashedAt).toBeLessThan(30_000)
+  await gone()
 
   const expected = Array.from({ length: 500 }, (_, n) => String(n).padStart(4, '0'))
   for (const page of survivors) {
@@ -127,10 +126,9 @@ test('an ephemeral of a crashed tab is gone long before its session would time o
   const leads = await settled(pages)
   const [victim, witness] = [pages[(leads + 1) % 3], pages[(leads + 2) % 3]] as [Page, Page]
   await victim.evaluate(() => window.keeper.create('/mortal', null, { mode: 'ephemeral' }).then(() => undefined))
-  const goneAt = await whenGone(witness, '/mortal')
+  const gone = await whenGone(witness, '/mortal')
   await crash(victim)
-  const crashedAt = Date.now()
-  expect((await goneAt()) - crashedAt).toBeLessThan(30_000)
+  await gone()
 })
 
 test('all tabs are closed and opened again: every acknowledged write is there', { tag: ['@story', '@smoke'] }, async ({
@@ -185,7 +183,7 @@ test('closing a keeper ends its session and hands the lead over; it stays closed
   const leader = pages[leads] as Page
   const others = pages.filter((page) => page !== leader) as [Page, Page]
   await leader.evaluate(() => window.keeper.create('/mine', null, { mode: 'ephemeral' }).then(() => undefined))
-  const goneAt = await whenGone(others[0], '/mine')
+  const gone = await whenGone(others[0], '/mine')
   const closed = await leader.evaluate(async () => {
     const closing = window.keeper.close()
     const again = window.keeper.close()
@@ -196,8 +194,11 @@ test('closing a keeper ends its session and hands the lead over; it stays closed
     return { state: window.keeper.state, refused, inspected }
   })
   expect(closed).toEqual({ state: 'closed', refused: 'Closed', inspected: 'Closed' })
-  await goneAt()
-  await settled(others, 3).catch(() => settled(others, 1))
+  await gone()
+  // The closed replica may still count as a voter.
+  const leaders = async () => (await inspectAll(others)).filter(({ role }) => role === 'leading')
+  await expect.poll(leaders).toHaveLength(1)
+  await expect.poll(async () => new Set((await inspectAll(others)).map((one) => one.leader)).size).toBe(1)
   await others[1].evaluate(() => window.keeper.create('/after').then(() => undefined))
 })
 

@@ -63,7 +63,6 @@ test('a guest runs a job and a file in Web Workers, without a replica, and moves
   expect(await guest.evaluate(() => indexedDB.databases())).toEqual([])
 
   await serve(second)
-  await second.waitForTimeout(1000)
   await first.close({ runBeforeUnload: true })
   // The closed tab's session would keep its worker for ten minutes, if that tab had not ended it.
   const size = await second.evaluate(async () => {

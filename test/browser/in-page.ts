@@ -9,7 +9,7 @@ declare global {
     notices: string[]
     acked: number[]
     seen: string[]
-    gone: Promise<number>
+    gone: Promise<void>
     kept: unknown
   }
 }
@@ -34,7 +34,7 @@ export const open = (
   )
 
 /**
- * With these options a session outlasts every test. If it ends nevertheless, a crash or a goodbye
+ * With these options a session outlasts a test's time limit. If it ends nevertheless, a crash or a goodbye
  * was detected, however slow the machine is.
  */
 export const LONG_SESSION = { sessionTimeout: 600_000 } as const
@@ -72,15 +72,13 @@ export const childrenOf = (page: Page, path: string) =>
     return (await window.keeper.getChildren(at)).children
   }, path)
 
-/**
- * Sets a watch on a node that is there. The result gives the time at which the node was deleted.
- */
-export async function whenGone(page: Page, path: string): Promise<() => Promise<number>> {
+/** Sets a watch on an existing node, and returns a function that waits for its deletion. */
+export async function whenGone(page: Page, path: string): Promise<() => Promise<void>> {
   await page.evaluate(async (at) => {
     await window.keeper.sync(at)
     await new Promise<void>((armed, reject) => {
       window.gone = new Promise((resolve) => {
-        window.keeper.exists(at, { watch: () => resolve(Date.now()) }).then((stat) => {
+        window.keeper.exists(at, { watch: () => resolve() }).then((stat) => {
           if (stat === null) reject(new Error(`${at} is not there`))
           else armed()
         }, reject)

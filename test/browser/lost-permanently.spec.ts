@@ -11,6 +11,16 @@ const linksOf = ({ page }: Puppet) =>
 const create = ({ page }: Puppet, path: string) =>
   page.evaluate((at) => window.keeper.create(at).then(() => undefined), path)
 
+/** Waits until each of two tabs has requested the other's locks, that of its replica and its session. */
+const watchEachOther = ({ page }: Puppet): Promise<void> =>
+  expect
+    .poll(() =>
+      page.evaluate(
+        async () => (await navigator.locks.query()).pending?.filter(({ mode }) => mode === 'shared').length,
+      ),
+    )
+    .toBeGreaterThanOrEqual(4)
+
 test.describe('tabs that can be frozen', () => {
   let puppets: Puppets
   test.beforeEach(async ({ server }) => {
@@ -54,8 +64,7 @@ test.describe('tabs that can be frozen', () => {
   test('a page that returns while another one is frozen continues alone, also after that one thaws', async () => {
     const [tab, frozen] = [await puppets.open(), await puppets.open()]
     for (const one of [tab, frozen]) await openKeeper(one, 'back', 10_000)
-    // By then each page has seen the other one's locks.
-    await pause(2000)
+    await watchEachOther(tab)
     await frozen.freeze()
     // By then the first page, which votes alone, has noticed that the other one is silent, and does
     // not leave its vote to it.
@@ -81,7 +90,7 @@ test.describe('tabs that can be frozen', () => {
     test(`the first of two tabs is ${end}: the remaining one continues, and a new tab finds it`, async () => {
       const [first, second] = [await puppets.open(), await puppets.open()]
       for (const one of [first, second]) await openKeeper(one, 'two', 20_000)
-      await pause(2500)
+      await watchEachOther(first)
       await (end === 'closed' ? first.page.close() : first.crash())
       await create(second, '/after')
       const third = await puppets.open()
@@ -182,12 +191,13 @@ test.describe('pages of different browsers', () => {
     await slow.evaluate(() => {
       const { setLocalDescription } = RTCPeerConnection.prototype
       RTCPeerConnection.prototype.setLocalDescription = async function (this: RTCPeerConnection, how?: object) {
+        window.kept = 'connecting'
         await new Promise((resolve) => setTimeout(resolve, 4000))
         return Reflect.apply(setLocalDescription, this, [how])
       } as typeof setLocalDescription
     })
     const opening = open(slow, 'knocks', { signaling: signaling(), secret: 'of today' })
-    await pause(1500)
+    await slow.waitForFunction(() => window.kept === 'connecting')
     await open(stranger, 'knocks', { signaling: signaling(), secret: 'of last week', create: 'always' })
     await opening
     for (const page of [member, stranger, slow]) await page.close()

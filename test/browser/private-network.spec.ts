@@ -35,7 +35,7 @@ test('a page of a public site whose signaling server has a private address is to
         .send('Browser.setPermission', { permission: { name }, setting: 'granted', origin: server.origin })
         // Each version of Chromium knows one of these names, or both.
         .catch(() => undefined)
-    await page.waitForFunction(() => window.keeper?.state === 'connected', { polling: 50, timeout: 60_000 })
+    await page.waitForFunction(() => window.keeper?.state === 'connected', { polling: 50 })
   } finally {
     await puppets.end()
     await signal.close()

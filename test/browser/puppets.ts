@@ -9,6 +9,9 @@ import { collect, isCollecting, SWITCH_ON } from './debug-log.ts'
 
 export type { Page } from 'puppeteer-core'
 
+/** The limit of every wait in milliseconds, as for the assertions of playwright.config.ts. */
+const WAIT_MS = 60_000
+
 declare global {
   interface Window {
     keeper: Keeper
@@ -79,6 +82,7 @@ export class Puppets {
   async open(): Promise<Puppet> {
     const before = await this.#renderers()
     const page = await this.#started().newPage()
+    page.setDefaultTimeout(WAIT_MS)
     if (isCollecting()) {
       await page.evaluateOnNewDocument(SWITCH_ON)
       page.on('console', (message) => collect(page, message.text()))
@@ -102,6 +106,7 @@ export class Puppets {
       window.open(url)
     }, `${this.origin}/test/browser/pages/blank.html`)
     const page = await opened
+    page.setDefaultTimeout(WAIT_MS)
     await page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
     return this.#puppet(page, opener.pid)
   }
@@ -240,7 +245,7 @@ export async function longestPause(puppet: Puppet, since: number, watched: numbe
       const pauses = answers.slice(first + 1).map((at, i) => at - (answers[first + i] ?? at))
       return { longest: Math.max(...pauses) }
     },
-    { polling: 50, timeout: 30_000 },
+    { polling: 50 },
     since,
     since + watched,
   )

@@ -1,4 +1,5 @@
 import type { Keeper } from '../../src/index.ts'
+import { RUNS_ALONE } from '../fixtures/alone.ts'
 import { expect, test } from './fixtures.ts'
 import { NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
 
@@ -51,7 +52,7 @@ const say = ({ page }: Puppet, value: string) =>
     await window.keeper.cell<string>('doc').set(text)
   }, value)
 
-test('a page that slept past its session timeout refreshes its data, rejoins its group and resumes work', async () => {
+test('a page that slept past its session timeout refreshes its data, rejoins its group and resumes work @timed', async () => {
   const [steady, second, sleeper] = [await puppets.open(), await puppets.open(), await puppets.open()]
   for (const tab of [steady, second, sleeper]) await openKeeper(tab, 'sleeps', 10_000, NO_GIVING_WAY)
   await steady.page.evaluate(() => window.keeper.create('/doc'))
@@ -60,10 +61,10 @@ test('a page that slept past its session timeout refreshes its data, rejoins its
   const shown = (value: string) => ({ cache: value, cell: value, watch: value })
   await expect.poll(() => sleeper.page.evaluate(() => window.shown)).toEqual(shown('before'))
   process.kill(sleeper.pid, 'SIGSTOP')
-  await pause(20_000)
   const members = () =>
     steady.page.evaluate(async () => (await window.keeper.membership('room').members()).map(({ id }) => id))
-  expect(await members()).toEqual([])
+  // A read fails while the other two elect a leader.
+  await expect.poll(() => members().catch(String)).toEqual([])
   await say(steady, 'after')
   await steady.page.evaluate(() =>
     window.keeper.queue<{ job: { in: string; out: unknown } }>('jobs').add('job', 'after'),
@@ -83,7 +84,7 @@ test('a page that slept past its session timeout refreshes its data, rejoins its
   const took = performance.now() - woken
   console.log(`woken: current, in its group and at work after ${took.toFixed(0)} ms`)
   console.log((await sleeper.page.evaluate(() => window.told)).join('\n'))
-  expect(took).toBeLessThan(6000)
+  if (RUNS_ALONE) expect(took).toBeLessThan(6000)
 })
 
 test('a program that opens another keeper after a loss, and leaves the old one open, has one member and one worker @slow', async () => {

@@ -23,7 +23,13 @@ test('the examples of the talking guide work between three browsers, of which on
   await settled([a, b, c])
 
   await start(a, room)
-  await a.waitForTimeout(1500)
+  // Once the first page has welcomed a silent one, its greeting is too old to reach the second.
+  await c.evaluate(
+    () =>
+      new Promise<void>((resolve) => {
+        window.keeper.channel('room').onmessage = ({ data }) => data === 'welcome' && resolve()
+      }),
+  )
   await start(b, room)
   // Each page welcomes the other one.
   await expect.poll(async () => (await printed(a)).sort()).toEqual(['hello', 'welcome'])

@@ -19,7 +19,7 @@ interface Jobs {
   readonly size: { readonly in: Blob; readonly out: number }
 }
 
-test('the next photos do not wait for a friend whose browser has gone', async ({ browsers, crash }) => {
+test('the next photos do not wait for a friend whose browser has gone @alone', async ({ browsers, crash }) => {
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   for (const page of [ann, bob]) await open(page, 'photos', shared())
   const run = (count: number): Promise<number> =>
@@ -50,8 +50,9 @@ test('a page that returns alone is told which device to open, and when the wait 
   for (const page of [ann, bob]) await expect.poll(() => devices(page)).toEqual(['<b>Bob $& phone</b>', "Ann's laptop"])
 
   // Ann leaves first, so the vote is with Bob.
+  await ann.evaluate(() => window.keeper.close())
+  await expect.poll(() => bob.evaluate(async () => (await window.keeper.inspect()).role)).toBe('leading')
   await ann.reload()
-  await ann.waitForTimeout(1000)
   await bob.reload()
   await Promise.all([ann, bob].map((page) => page.waitForFunction(() => 'tabkeeper' in window)))
   const opened = open(ann, 'plans', { ...shared(), device: "Ann's laptop" })

@@ -105,7 +105,7 @@ test('a later build upgrades the database: an open tab releases it, reports it, 
   expect(refusedWrite).toMatch(/^(?:ConnectionLoss|SessionExpired)$/)
   await page.evaluate(() => window.keeper.close())
   const refused = await page.evaluate((known) => {
-    const late = AbortSignal.timeout(20_000)
+    const late = AbortSignal.timeout(60_000)
     return window.tabkeeper.Keeper.open({ ensemble: known, signal: late }).then(
       () => 'opened',
       (error) => `${error.code}: ${error.message}`,

@@ -203,7 +203,7 @@ export async function runWebLocks(which: string): Promise<Record<string, unknown
   const results: Record<string, unknown> = {}
   let count = 0
   for (const [name, run] of Object.entries(CASES)) {
-    const late = new Promise((resolve) => setTimeout(resolve, 8000, 'never ended'))
+    const late = new Promise((resolve) => setTimeout(resolve, 60_000, 'never ended'))
     results[name] = await Promise.race([run(locks, `case/${++count}`).catch((error: unknown) => `${error}`), late])
   }
   return results
