@@ -1,0 +1,87 @@
+// Checks docs/promises.md against the tests that exist, and the stages that run them.
+import { execFile } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import type { JSONReport, JSONReportSpec, JSONReportSuite } from '@playwright/test/reporter'
+import { beforeAll, expect, test } from 'vitest'
+import { type Stage, selectStages } from '../../scripts/stages/table.ts'
+
+const top = fileURLToPath(new URL('../..', import.meta.url))
+const unitFiles = readdirSync(`${top}test/unit`, { recursive: true, encoding: 'utf8' })
+  .filter((name) => name.endsWith('.test.ts'))
+  .map((name) => `/test/unit/${name.replaceAll('\\', '/')}`)
+
+let specs: readonly JSONReportSpec[] = []
+beforeAll(async () => {
+  const list = [createRequire(import.meta.url).resolve('@playwright/test/cli'), 'test', '--list', '--reporter=json']
+  const { stdout } = await promisify(execFile)(process.execPath, list, { cwd: top, maxBuffer: 2 ** 26 })
+  const specsOf = (suite: JSONReportSuite): JSONReportSpec[] => [
+    ...suite.specs,
+    ...(suite.suites ?? []).flatMap(specsOf),
+  ]
+  specs = (JSON.parse(stdout) as JSONReport).suites.flatMap(specsOf)
+}, 600_000)
+
+/** True if the stage, or another shard of it, runs this browser test. */
+function selects({ runner, command }: Stage, { title, tags }: JSONReportSpec): boolean {
+  const text = [title, ...tags.map((tag) => `@${tag}`)].join(' ')
+  const matches = (flag: string): boolean | undefined =>
+    command.includes(flag) ? new RegExp(command[command.indexOf(flag) + 1] ?? '').test(text) : undefined
+  return runner === 'playwright' && matches('--grep') !== false && matches('--grep-invert') !== true
+}
+
+/** A file, folder or command in backticks, and optionally a part of a test's title in quotes. */
+const REFERENCE = /`([^`]+)`(?: "([^"]+)")?/g
+
+/** True if a stage of this tier runs a test that the reference names. */
+function isRun(tier: Stage['tier'], [, name = '', title = '']: RegExpMatchArray): boolean {
+  const stages = selectStages(tier, [])
+  if (name.endsWith('.spec.ts')) {
+    const named = specs.filter((spec) => spec.file === name && spec.title.includes(title))
+    return named.some((spec) => stages.some((stage) => selects(stage, spec)))
+  }
+  if (name.startsWith('npm run ')) {
+    const words = name.split(' ')
+    return stages.some(({ command }) => words.every((word) => command.includes(word)))
+  }
+  return unitFiles
+    .filter((path) => path.endsWith(`/${name}`) || path.startsWith(`/${name}/`))
+    .some((path) => tier === 'nightly' || !path.includes('.nightly.'))
+}
+
+/** The rows of all tables, without their heads. */
+const rows = readFileSync(`${top}docs/promises.md`, 'utf8')
+  .split('\n')
+  .filter((line) => line.startsWith('|') && !/\| (Tests|---) \|$/.test(line))
+  .map((line) => {
+    const [, promise = '', tests = ''] = line.split('|')
+    const [inCi = '', atNight = ''] = tests.split('At night:')
+    return { promise: promise.trim(), inCi: [...inCi.matchAll(REFERENCE)], atNight: [...atNight.matchAll(REFERENCE)] }
+  })
+
+test('each promise names a test, and CI runs all that are named before "At night:"', () => {
+  expect(rows.length).toBeGreaterThan(20)
+  expect(rows.filter(({ inCi }) => inCi.length === 0).map(({ promise }) => promise)).toEqual([])
+  const notRun = rows.flatMap(({ inCi }) => inCi).filter((reference) => !isRun('ci', reference))
+  expect(notRun.map(([text]) => text)).toEqual([])
+})
+
+test('the nightly run has all tests that are named after "At night:"', () => {
+  const notRun = rows.flatMap(({ atNight }) => atNight).filter((reference) => !isRun('nightly', reference))
+  expect(notRun.map(([text]) => text)).toEqual([])
+})
+
+test('a test that is missing, or that runs only at night, does not count for CI', () => {
+  const others = '`none.spec.ts` `deaths.spec.ts` `reload.spec.ts` "none" `crowd.nightly.test.ts` `npm run fuzz`'
+  expect([...others.matchAll(REFERENCE)].map((reference) => isRun('ci', reference))).toEqual(Array(5).fill(false))
+})
+
+test('CI runs every browser test without the tag @slow, and every story', () => {
+  const stages = selectStages('ci', [])
+  const expected = specs.filter(({ tags }) => !tags.includes('slow') || tags.includes('story'))
+  expect(expected.length).toBeGreaterThan(200)
+  const notRun = expected.filter((spec) => !stages.some((stage) => selects(stage, spec)))
+  expect(notRun.map(({ title }) => title)).toEqual([])
+})
