@@ -13,7 +13,7 @@ import { lacksFiles, MISSING_FILE } from '../task-model/records/file-wait.ts'
 import { entryOf, JOB_OPEN } from '../task-model/records/job-records.ts'
 import { readRecord, type TaskFailure, type TaskRecord } from '../task-model/records/task-record.ts'
 import { givenBackRecord, postponedRecord, unstartedRecord } from '../task-model/transitions.ts'
-import { unreachableFile } from '../task-model/values/file-holders.ts'
+import { holdersOf, unreachableFile } from '../task-model/values/file-holders.ts'
 import { type FilePart, filesOf } from '../task-model/values/file-part.ts'
 import type { ActiveRun } from './completion.ts'
 import { awayFailure, fetchOrGiveBack, giveBack } from './file-handler.ts'
@@ -27,7 +27,7 @@ const CHECK_EVERY = 5000
 const FETCHED_TOGETHER = 8
 
 interface Dependencies {
-  /** The files of their results. */
+  /** The files of their results of which this browser is no holder. */
   readonly files: readonly FilePart[]
   /** The ids of those that are done or open. The task has already passed the others. */
   readonly waitsFor: readonly string[]
@@ -44,7 +44,7 @@ async function readDependencies({ queue, paths, record: { after } }: ActiveRun):
       nodes[at] = node
     },
   )
-  const files: FilePart[] = []
+  const all: FilePart[] = []
   const waitsFor: string[] = []
   let open: string | undefined
   for (const [at, id] of after.entries()) {
@@ -53,7 +53,7 @@ async function readDependencies({ queue, paths, record: { after } }: ActiveRun):
     waitsFor.push(id)
     const entry = entryOf(id, record)
     if (record.state === 'wait') open = id
-    else if (entry.kind !== 'head') files.push(...filesOf(record.value))
+    else if (entry.kind !== 'head') all.push(...filesOf(record.value))
     else {
       const job = new JobTracker(queue, paths, { job: id, prefix: entry.prefix })
       // `resultsOfAfter` reports a job that was deleted.
@@ -61,9 +61,11 @@ async function readDependencies({ queue, paths, record: { after } }: ActiveRun):
         .read()
         .catch((error: unknown) => (hasCode(error, 'NoNode') ? null : Promise.reject(error)))
       if (isRead && !job.hasEnded) open = id
-      for (const task of job.tasks.values()) if (task.record.state === 'done') files.push(...task.files)
+      for (const task of job.tasks.values()) if (task.record.state === 'done') all.push(...task.files)
     }
   }
+  const holders = await holdersOf(queue.client, all)
+  const files = all.filter((_, at) => !holders[at]?.includes(queue.files?.browser ?? ''))
   if (open !== undefined) return { files, waitsFor, obstacle: { name: JOB_OPEN, message: `waits for ${open} to end` } }
   const missing = await unreachableFile(queue, files)
   return { files, waitsFor, obstacle: missing && awayFailure(missing) }
