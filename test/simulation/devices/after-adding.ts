@@ -4,7 +4,7 @@ import type { Job } from '../../../src/task-client/jobs/job-types.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 import { RELEASE_0_5, type Release, TODAY } from '../tasks/releases.ts'
 import { Violation } from '../violation.ts'
-import { expectedOf, Household, numberIn, type Participant, type Work } from './household.ts'
+import { expectedOf, Household, numberIn, type Participant, ROUND_TRIP, type Work } from './household.ts'
 import { WORK } from './scenes.ts'
 
 /** After so many milliseconds, there is a leader, and the lost device's sessions have expired. */
@@ -20,6 +20,8 @@ interface Loss {
   readonly resolved: number
   /** The delay before the loss, as a share of the time that one device needs for all items. */
   readonly delay: number
+  /** True if the loss then waits until the device has just completed an item. */
+  readonly isAfterRun: boolean
 }
 
 /** Returns a device that stays, and whose release can run a split batch again, or -1. */
@@ -45,9 +47,10 @@ export const lossOf = (release: fc.Arbitrary<Release>): fc.Arbitrary<Loss> =>
       adder: fc.nat(2),
       lostAfterAdder: fc.constantFrom(0, 0, 0, 1, 2),
       resolved: fc.constantFrom(0.2, 0.6, 1),
+      isAfterRun: fc.boolean(),
       delay: fc.oneof(
         fc.constant(0),
-        fc.nat(100).map((percent) => percent / 100),
+        fc.nat(100).map((percent) => (percent / 100) ** 2),
       ),
     })
     .map(({ devices, adder, lostAfterAdder, ...rest }) => ({
@@ -74,6 +77,12 @@ export async function loseAfterAdding(household: Household, loss: Loss, marks: R
   if (call === 'map') await pool.until((await household.map(adder)).added)
   else await pool.until(addTasks(household, adder, ids, Math.ceil(resolved * work.items)))
   await household.pass(delay * work.items * work.ms)
+  if (loss.isAfterRun) {
+    const { runs } = household.seats[lost] ?? {}
+    await pool.world.run(household.now + 10_000, () => household.seats[lost]?.runs !== runs)
+    // The handler of the next item has started, and the completion needs a few round trips.
+    await household.pass(5 * ROUND_TRIP)
+  }
   household.lose(lost)
   const promised = [...ids]
   marks[`lost ${lost === adder ? 'the adder' : 'another device'} after ${call}`] = 1
