@@ -507,6 +507,10 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
    * Resolves with the results of the task's dependencies, in the order of the option `after`. The
    * result of a job is the array of its items' results. With `onDepFail: 'run'`, a dependency
    * without a result is represented by its error.
+   *
+   * If a dependency was retried meanwhile, or its result is only on an absent device, the task
+   * returns to the queue without using a retry. `signal` then aborts, and the handler starts again
+   * when the results are available.
    */
   // biome-ignore lint/suspicious/noExplicitAny: a handler may take them for what the author knows them to be
   after(): Promise<any[]>
