@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { Browser, link } from '../files/stage.ts'
 import { ExecutorTabs } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
@@ -11,7 +12,7 @@ let there: Browser
 let laptop: FilePage
 let phone: FilePage
 beforeEach(async () => {
-  vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  captureWarnings()
   tabs = new ExecutorTabs()
   await tabs.dispatch()
   there = new Browser(tabs, 'b2')
@@ -20,7 +21,6 @@ beforeEach(async () => {
 })
 afterEach(async () => {
   await tabs.close()
-  vi.restoreAllMocks()
   expect(tabs.problems).toEqual([])
 })
 

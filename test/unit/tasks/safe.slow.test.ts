@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { Job } from '../../../src/task-client/jobs/job-types.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { Browser, link } from '../files/stage.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
@@ -12,7 +13,7 @@ let phone: FilePage
 /** The laptop stores a file of a size only once that size is in this set. */
 let admitted: Set<number>
 beforeEach(async () => {
-  vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  captureWarnings()
   tabs = new FileQueueTabs()
   tabs.isInLeadersProcess = true
   await tabs.dispatch({}, 600_000, true)
@@ -29,7 +30,6 @@ beforeEach(async () => {
 })
 afterEach(async () => {
   await tabs.close()
-  vi.restoreAllMocks()
   expect(tabs.problems).toEqual([])
 })
 
