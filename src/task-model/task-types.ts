@@ -81,7 +81,8 @@ export interface AddOptions {
   readonly retry?: number | RetryOptions
   /**
    * How many workers may be lost while they run the task. If one more is lost, the task fails. A
-   * lost worker does not count towards `retry`.
+   * lost worker does not count towards `retry`. With 0, the task also gets no extra run in a new
+   * Web Worker or child process after its handler has failed in one that may be broken.
    *
    * @defaultValue 3
    */
@@ -496,7 +497,10 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
    * Outside a job, the value lasts as long as the worker. The wait does not count towards the
    * task's `timeout`, but it does count towards that of a guest's link.
    *
-   * @param load - Creates the value. If it throws, `setup` rejects, and the next run calls it again.
+   * @param load - Creates the value. If it throws, `setup` rejects. If the handler passes that
+   * error on, the task returns to the queue without using a retry, and the worker loads again after
+   * a backoff. Attempts fail only once the load has failed for 30 s at every worker, or with
+   * `NonRetryable`.
    * @param release - Frees the value when the job has ended or four newer jobs have displaced it,
    * but never while a handler uses it. A Web Worker that is terminated does not call it.
    * @throws `KeeperError` with `Timeout` if `load` takes longer than `options.timeout`.
