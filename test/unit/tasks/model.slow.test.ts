@@ -1,22 +1,43 @@
+import type { Rule } from './model/plain-queue.ts'
 import { beforeEach, expect, test } from 'vitest'
 import { cases, fc } from '../../fixtures/fast-check.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_5 } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_5, RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { play } from './model/player.ts'
-import { PROGRAM } from './model/programs.ts'
+import { ADDING_PROGRAM, PROGRAM } from './model/programs.ts'
 
 // Programs resume jobs with another `shared`, which causes a warning.
 beforeEach(() => void captureWarnings())
 
+/** The rules that release 0.6 breaks, each with the reason for which today's outcome differs. */
+const INTENDED_DIFFERENCES: Partial<Record<Rule, string>> = {
+  'order of calls': 'A write that is delayed or repeated keeps its place in an ordered group.',
+  order: "A job's items, and tasks with dependencies or a debounce, take their place at the call.",
+  once: 'The head of an interrupted job outlasts `keepFor`, so that its rows are not booked again.',
+  chain: 'A job over a job also takes the result of an item that was retried.',
+}
+
 test('the queue does only what a plain model of the guides allows', { timeout: 1_800_000 }, async () => {
-  const property = fc.asyncProperty(PROGRAM, async (program) => void expect(await play(program)).toEqual([]))
-  await fc.assert(property, { numRuns: cases({ ci: 40, nightly: 1000 }), endOnFailure: true })
+  const programs = fc.oneof(PROGRAM, ADDING_PROGRAM)
+  const property = fc.asyncProperty(programs, async (program) => void expect(await play(program)).toEqual([]))
+  await fc.assert(property, { numRuns: cases({ ci: 50, nightly: 1000 }), endOnFailure: true })
+})
+
+test('a program ends as on release 0.6, apart from the intended differences', { timeout: 1_800_000 }, async () => {
+  const broken = new Set<Rule>()
+  const sample = { seed: 2, numRuns: cases({ ci: 14, nightly: 300 }) }
+  for (const program of [...fc.sample(PROGRAM, sample), ...fc.sample(ADDING_PROGRAM, sample)]) {
+    for (const { rule } of await play(program, RELEASE_0_6)) broken.add(rule)
+    expect(await play(program), JSON.stringify(program)).toEqual([])
+  }
+  // The model must also find each of these faults in 0.6.
+  expect([...broken].sort()).toEqual(Object.keys(INTENDED_DIFFERENCES).sort())
 })
 
 test('the model finds the faults of release 0.5', { timeout: 600_000 }, async () => {
   const missing = new Set(['once', 'kept', 'order', 'order of calls'])
-  for (const program of fc.sample(PROGRAM, { seed: 1, numRuns: 100 })) {
-    const steps = program.steps.filter(({ kind }) => kind !== 'delete')
+  for (const program of fc.sample(fc.oneof(PROGRAM, ADDING_PROGRAM), { seed: 1, numRuns: 200 })) {
+    const steps = program.steps.filter(({ kind }) => kind !== 'delete' && kind !== 'chain')
     for (const { rule } of await play({ ...program, steps, stopOnFailure: false }, RELEASE_0_5)) missing.delete(rule)
     if (missing.size === 0) break
   }

@@ -2,12 +2,17 @@ import { beforeEach, expect, test } from 'vitest'
 import { fc } from '../../fixtures/fast-check.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { play } from './model/player.ts'
-import { PROGRAM } from './model/programs.ts'
+import { ADDING_PROGRAM, PROGRAM } from './model/programs.ts'
 
 // Programs resume jobs with another `shared`, which causes a warning.
 beforeEach(() => void captureWarnings())
 
 test('the queue does only what a plain model of the guides allows', async () => {
   const property = fc.asyncProperty(PROGRAM, async (program) => void expect(await play(program)).toEqual([]))
-  await fc.assert(property, { seed: 1, numRuns: 10, endOnFailure: true })
+  await fc.assert(property, { seed: 1, numRuns: 8, endOnFailure: true })
+})
+
+test('ordered groups keep the order of overlapping calls, and let dependencies pass', async () => {
+  const property = fc.asyncProperty(ADDING_PROGRAM, async (program) => void expect(await play(program)).toEqual([]))
+  await fc.assert(property, { seed: 1, numRuns: 15, endOnFailure: true })
 })

@@ -7,7 +7,7 @@ const SLACK = 300
 const KEPT = 10_000
 
 export type Outcome = 'open' | 'done' | 'failed' | 'cancelled' | 'deleted'
-export type Rule = 'once' | 'kept' | 'order' | 'order of calls' | 'start' | 'outcome'
+export type Rule = 'once' | 'kept' | 'order' | 'order of calls' | 'start' | 'outcome' | 'chain' | 'ends'
 
 export interface Terms {
   readonly id: string
@@ -18,6 +18,8 @@ export interface Terms {
   readonly after: readonly string[]
   readonly runsAnyway: boolean
   readonly retries: number
+  /** A deduplication key that other tasks may have too. */
+  readonly dedup?: { readonly key: string; readonly mode: 'join' | 'debounce' | 'rerun' }
 }
 
 interface Task extends Terms {
@@ -30,6 +32,8 @@ interface Task extends Terms {
   awaited: readonly string[]
   retriesLeft: number
   hasBegun: boolean
+  /** True if deduplication may have dropped the task. It need not run, and holds up no other. */
+  isOptional: boolean
 }
 
 export interface Settings {
@@ -64,8 +68,44 @@ export class PlainQueue {
     const placedAt = terms.delay === 0 || terms.isDebounced ? now : dueAt + SLACK
     const times = { addedAt: now, dueAt, placedAt, endedAt: 0 }
     const run = { awaited: terms.after, retriesLeft: terms.retries, hasBegun: false }
-    this.tasks.set(terms.id, { ...terms, ...times, ...run, state: 'open' })
+    const holders = [...this.tasks.values()].filter(
+      ({ dedup, state, endedAt }) =>
+        dedup !== undefined && dedup.key === terms.dedup?.key && (state === 'open' || now < endedAt + SLACK),
+    )
+    const joins = terms.dedup?.mode === 'join'
+    if (!joins) for (const holder of holders) holder.isOptional = true
+    this.tasks.set(terms.id, { ...terms, ...times, ...run, state: 'open', isOptional: joins && holders.length > 0 })
     this.#failDependents()
+  }
+
+  /** Adds an item of an iterator. Other tasks can depend on it, but it has no place yet. */
+  announce(terms: Terms): void {
+    this.add(terms)
+    this.get(terms.id).placedAt = Number.POSITIVE_INFINITY
+  }
+
+  /** An announced item takes its place when it is read. */
+  read(id: string): void {
+    const task = this.get(id)
+    task.placedAt = this.#now()
+    this.tasks.delete(id)
+    this.tasks.set(id, task)
+  }
+
+  /** Checks the id of the handle that a call has returned. Another id means that it has joined. */
+  added(id: string, handleId: string): void {
+    const task = this.get(id)
+    if (handleId !== id) {
+      const isDuplicate = task.isOptional && this.get(handleId).dedup?.key === task.dedup?.key
+      this.require(isDuplicate, 'outcome', `the call for ${id} returns ${handleId}`)
+      task.state = 'deleted'
+    } else if (task.dedup?.mode === 'join') task.isOptional = false
+  }
+
+  /** True if the queue must keep the task for several more seconds. */
+  isKept(id: string): boolean {
+    const { state, endedAt } = this.get(id)
+    return state === 'open' || (state !== 'deleted' && this.#now() < endedAt + KEPT / 2)
   }
 
   /** A `delay` counts from when the task is stored, which a file's copy can postpone. */
@@ -119,16 +159,24 @@ export class PlainQueue {
   /** Checks that the queue may have forgotten a task. */
   missing(id: string): void {
     const task = this.get(id)
+    if (task.isOptional) return
     const isOld = task.state !== 'open' && this.#now() >= task.endedAt + KEPT && !this.#stops(task)
     this.require(task.state === 'deleted' || isOld, 'kept', `${id} is gone although it is ${task.state}`)
     task.state = task.state === 'done' ? 'done' : 'deleted'
   }
 
-  /** Checks what a job's items have committed. `size` is null if the job is incomplete. */
-  booked(job: string, rows: readonly number[], size: number | null): void {
-    const distinct = new Set(rows).size
-    this.require(distinct === rows.length, 'once', `${job} has booked ${distinct} rows ${rows.length} times`)
-    this.require(distinct === (size ?? distinct), 'outcome', `${job} has booked ${distinct} of ${size} rows`)
+  /**
+   * Checks what the jobs with one id have committed, the oldest first. A job that was interrupted
+   * is resumed, whatever its retention, so only a complete one can be followed by another.
+   */
+  booked(id: string, jobs: readonly (readonly number[])[], size: number): void {
+    this.require(jobs.length > 0, 'outcome', `${id} has booked nothing`)
+    for (const [at, rows] of jobs.entries()) {
+      const distinct = new Set(rows).size
+      this.require(distinct === rows.length, 'once', `${id} has booked ${distinct} rows ${rows.length} times`)
+      if (at < jobs.length - 1) this.require(distinct === size, 'once', `${id} starts again after ${distinct} rows`)
+      else this.require(distinct === size, 'outcome', `${id} has booked ${distinct} of ${size} rows`)
+    }
   }
 
   get #open(): Task[] {
@@ -148,12 +196,25 @@ export class PlainQueue {
     return this.#isOrdered(task) ? group.slice(0, group.indexOf(task)) : []
   }
 
-  /** A task depends only on older ones, so none has a reason to pass another of its priority. */
+  /** True if a task ahead of this one waits for it, also indirectly and through other groups. */
+  #isNeeded(task: Task): boolean {
+    const needed = new Set(this.#older(task).filter(({ state }) => state === 'open'))
+    for (const one of needed) {
+      for (const other of [...one.awaited.map((id) => this.get(id)), ...this.#older(one)])
+        if (other.state === 'open') needed.add(other)
+    }
+    return needed.has(task)
+  }
+
   #checkTurn(task: Task): void {
-    for (const other of this.#open)
-      this.require(other.group !== task.group || !other.hasBegun, 'order', `${task.id} interrupts ${other.id}`)
+    for (const other of this.#open) {
+      const isRunning = other.group === task.group && other.hasBegun && !other.isOptional
+      this.require(!isRunning, 'order', `${task.id} interrupts ${other.id}`)
+    }
+    const mayPass = this.#isNeeded(task)
     for (const other of this.#older(task)) {
-      const isAhead = other.state === 'open' && other.priority === task.priority && other.placedAt <= this.#now()
+      const isWaiting = other.state === 'open' && !other.isOptional && other.placedAt <= this.#now()
+      const isAhead = isWaiting && other.priority === task.priority && !mayPass
       const hasStopped = this.#stops(other) && (other.hasBegun || other.endedAt + SLACK < this.#now())
       const isPlain = other.addedAt === task.addedAt && other.delay === 0 && other.after.length === 0
       this.require(!isAhead && !hasStopped, isPlain ? 'order of calls' : 'order', `${task.id} overtakes ${other.id}`)

@@ -16,14 +16,39 @@ const TASK = fc.record({
   retries: oneOf(0, 1),
   failures: oneOf(0, 0, 1, 2),
   takes: oneOf(0, 730),
+  /** The call repeats the id of an earlier task, or the deduplication key of its group. */
+  repeats: fc.oneof(
+    { weight: 6, arbitrary: fc.constant(null) },
+    { weight: 1, arbitrary: which },
+    { weight: 1, arbitrary: oneOf('join', 'debounce', 'rerun') },
+  ),
+  /** In `addAll`, the task also depends on the previous or the next entry. */
+  sibling: oneOf(0, 0, 0, -1, 1),
 })
 
 /** The tasks of one step are added without waiting for each other. */
 const ADD = fc.record({
   kind: oneOf('add'),
   name: oneOf('a', 'a', 'b'),
-  tasks: fc.array(TASK, { minLength: 1, maxLength: 3 }),
+  via: oneOf('add', 'addAll'),
+  /** If false, the next step begins before the calls have resolved. */
+  isAwaited: oneOf(true, true, false),
+  tasks: fc.array(TASK, { minLength: 1, maxLength: 4 }),
 })
+
+/** A job whose items share the groups and the workers of the tasks. */
+const ITEMS = fc.record({
+  kind: oneOf('items'),
+  group: oneOf('g', 'g', 'h', 'free'),
+  source: oneOf('collection', 'iterator'),
+  count: oneOf(1, 3),
+  hasFile: oneOf(false, false, true),
+  /** The group of a task that has the job in its `after`, if there is one. */
+  follower: oneOf(null, 'g', 'h'),
+})
+
+/** A job over a job, one of whose items fails and is retried while that job runs. */
+const CHAIN = fc.record({ kind: oneOf('chain'), hasId: fc.boolean(), failingItem: fc.nat(3) })
 
 const MAP = fc.record({
   kind: oneOf('map'),
@@ -39,8 +64,10 @@ const MAP = fc.record({
 })
 
 const STEP = fc.oneof(
-  { weight: 5, arbitrary: ADD },
+  { weight: 6, arbitrary: ADD },
+  { weight: 2, arbitrary: ITEMS },
   { weight: 2, arbitrary: MAP },
+  { weight: 1, arbitrary: CHAIN },
   { weight: 3, arbitrary: fc.record({ kind: oneOf('cancel', 'retry', 'delete'), which }) },
   { weight: 2, arbitrary: fc.record({ kind: oneOf('worker'), names: oneOf('a', 'b', 'ab'), slots: oneOf(1, 3) }) },
   { weight: 2, arbitrary: fc.record({ kind: oneOf('pass'), ms: oneOf(1000, 3000, 14_000) }) },
@@ -51,16 +78,26 @@ const STEP = fc.oneof(
   },
 )
 
+const SETTINGS = { stopOnFailure: fc.boolean(), keep: oneOf(0, 2, undefined), isInLeadersProcess: fc.boolean() }
+
 export const PROGRAM = fc.record({
+  ...SETTINGS,
   ordered: oneOf<string[]>(['g', 'h'], ['g'], []),
-  stopOnFailure: fc.boolean(),
-  keep: oneOf(0, 2, undefined),
-  isInLeadersProcess: fc.boolean(),
   steps: fc.array(STEP, { minLength: 4, maxLength: 18, size: 'max' }),
+})
+
+/** Short programs that only add to ordered groups, so that many calls overlap. */
+export const ADDING_PROGRAM = fc.record({
+  ...SETTINGS,
+  ordered: fc.constant(['g', 'h']),
+  steps: fc.array(fc.oneof(ADD, ADD, ITEMS), { minLength: 3, maxLength: 7, size: 'max' }),
 })
 
 type Generated<A> = A extends { generate(...args: never[]): { value: infer T } } ? T : never
 export type Program = Generated<typeof PROGRAM>
 export type Step = Generated<typeof STEP>
 export type AddStep = Generated<typeof ADD>
+export type TaskStep = Generated<typeof TASK>
+export type ItemsStep = Generated<typeof ITEMS>
+export type ChainStep = Generated<typeof CHAIN>
 export type MapStep = Generated<typeof MAP>
