@@ -1,7 +1,7 @@
 /**
  * Finds the strongly connected components of a graph: the sets of nodes that can all reach each
  * other. It explores the graph on demand, and visits each node and edge once, however many nodes
- * are asked for. The algorithm is the path-based one, without recursion, because a chain may be long.
+ * are asked for. It uses the path-based algorithm without recursion, because a chain may be long.
  */
 export class Cycles {
   /** The work so far, in nodes and edges. */

@@ -66,6 +66,15 @@ test("addAll keeps the order of its list, with an entry's dependencies before it
   expect(await runs(here.queue.addAll(list), add('last'))).toEqual('create attach a b sum publish last'.split(' '))
 })
 
+test('a debounced save whose write is refused and repeated keeps its place', async () => {
+  expect(await runs(save('save 1'), save('save 2'), add('publish'))).toEqual(['save 2', 'publish'])
+})
+
+test('a file does not overtake a debounced save that must read its key', async () => {
+  await tabs.until(save('save 1'))
+  expect(await runs(save('save 2'), add(photo('file')))).toEqual(['save 2', 'file'])
+})
+
 test('debounced saves, files and plain tasks keep their order without being awaited', async () => {
   const calls = [save('save 1'), save('save 2'), add(photo('file')), add('note'), add('sum', { dedup: { key: 's' } })]
   expect(await runs(...calls, add('publish'))).toEqual(['save 2', 'file', 'note', 'sum', 'publish'])
