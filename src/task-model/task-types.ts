@@ -569,7 +569,7 @@ export interface WorkerOptions {
    *
    * With `'cores'`, the machine's cores are divided evenly among all such workers of this browser
    * and origin that are taking tasks, and each gets at least one slot. Without Web Locks, each
-   * worker gets all cores. In Node 20 it gets one slot.
+   * worker gets all cores.
    *
    * @defaultValue 1
    */
