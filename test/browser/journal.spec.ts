@@ -44,7 +44,8 @@ async function journaled(profile: Profile, ensemble: string, count = 3, release?
   await pages[0]?.evaluate(() => window.keeper.create('/kept').then(() => undefined))
   const write = async () => {
     await pages[0]?.evaluate(() => window.keeper.setData('/kept', 'x').then(() => undefined))
-    return (await journals(pages[0] as Page)).filter((bytes) => bytes > EMPTY_BYTES).length
+    // A tab that adopts the log of one that opens later leaves a fourth journal behind.
+    return (await Promise.all(pages.map(ownJournal))).filter((bytes) => bytes > EMPTY_BYTES).length
   }
   await expect.poll(write, { intervals: [50] }).toBe(pages.length)
   return pages
