@@ -3,14 +3,11 @@ import { setMaxListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { runVirtualJob } from '../../../bench/pool/virtual-job.ts'
 import { titleOf, VIRTUAL_JOBS } from '../../../bench/pool/virtual-rows.ts'
-import { cases } from '../../fixtures/fast-check.ts'
 
 // The tasks of a batch share their signals, and Node would warn of each.
 setMaxListeners(0)
 
-const TASKS_MAX = cases({ ci: 800, nightly: Number.POSITIVE_INFINITY })
-
-for (const job of VIRTUAL_JOBS.filter(({ tasks }) => tasks <= TASKS_MAX)) {
+for (const job of VIRTUAL_JOBS) {
   test(`${titleOf(job)}: the efficiency is at least ${job.floor}`, { timeout: 600_000 }, async () => {
     const { ideal, took } = await runVirtualJob(job)
     expect(ideal / took).toBeGreaterThanOrEqual(job.floor)
