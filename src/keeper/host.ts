@@ -29,6 +29,10 @@ export interface Host extends KeeperHost {
   readonly openSocket: ConnectionParts['connect']
   /** Null without WebRTC. */
   readonly openConnection: OpenConnection | null
+  /** See `QueueContext.wasStopped`. */
+  readonly wasStopped?: (ranFor: number) => Promise<boolean>
+  /** Wraps the plain handlers of a guest, so that a result whose size is misreported fails. */
+  readonly checkResults?: (handlers: unknown) => unknown
 }
 
 /** Returns the option `host`. Throws BadArguments if it is something else. */
