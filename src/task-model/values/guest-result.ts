@@ -15,7 +15,10 @@ export const notForGuests = (name: string): Error =>
  */
 export function packResults(results: readonly unknown[], firstPart = 0): { text: string; parts: Binary[] } {
   const parts: Binary[] = []
-  const replace = (_: string, value: unknown): unknown => {
+  function replace(this: Readonly<Record<string, unknown>>, key: string, json: unknown): unknown {
+    // JSON.stringify has already applied `toJSON`, which turns Node's Buffer into plain numbers.
+    const own = this[key]
+    const value = ArrayBuffer.isView(own) ? own : json
     if (typeof value === 'object' && value !== null && (isBlob(value) || isBinary(value)))
       return { [PART]: firstPart + parts.push(value as Binary) - 1 }
     const tag = tagOf(value)
