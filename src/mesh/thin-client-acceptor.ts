@@ -23,6 +23,8 @@ export interface AcceptorParts
   readonly files?: (channel: RTCDataChannel) => () => void
   /** Called whenever a client looks for a member, which it does only while it has no connection. */
   readonly onSeek?: (client: ReplicaId) => void
+  /** How many clients are admitted in addition to `LIMITS.clientLinksMax`. */
+  readonly extraClients?: number
 }
 
 /** A thin client that is connected or connecting. */
@@ -94,10 +96,14 @@ export class ThinClientAcceptor {
     if (signal.kind === 'seek') {
       this.#parts.onSeek?.(client)
       if (this.#role === null) return
-      if (this.#clients.size >= LIMITS.clientLinksMax) return this.#full(client)
+      if (this.#isFull) return this.#full(client)
       signaling.send({ kind: 'here', ensemble, from: self, incarnation, to: client, stands: this.#role }, client)
     } else if (signal.kind === 'signal' && signal.to === self && signal.ensemble === ensemble)
       this.#step(client, signal.attempt, signal.data)
+  }
+
+  get #isFull(): boolean {
+    return this.#clients.size >= LIMITS.clientLinksMax + (this.#parts.extraClients ?? 0)
   }
 
   /**
@@ -124,7 +130,7 @@ export class ThinClientAcceptor {
     if (!isFirst || attempt < (known?.attempt ?? 0)) return
     if (known !== undefined) this.#end(client, known)
     if (this.#role === null) return
-    if (this.#clients.size >= LIMITS.clientLinksMax) return this.#full(client)
+    if (this.#isFull) return this.#full(client)
     const state: ClientState = {
       attempt,
       since: this.#parts.now(),

@@ -1,0 +1,48 @@
+// Guests in Node, which reach a member through a real signaling server.
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
+import { workFor } from '../../../src/index.ts'
+import { nodeHost } from '../../../src/node/index.ts'
+import { closedLater, device, group, PATIENCE } from './node-devices.ts'
+
+const ignore = (): void => undefined
+
+async function serving(slots: number) {
+  const keeper = await device({ ...(await group()), create: 'always' })
+  const queue = keeper.queue('q')
+  await queue.serveGuests({ resultBytesMax: 5000 })
+  return { queue, link: await keeper.invitation({ role: 'guest', queue: 'q', tasks: ['work'], slots }) }
+}
+
+test('a link admits as many guests as it has slots, and ends with its queue', async () => {
+  const { queue, link } = await serving(66)
+  const options = { host: await nodeHost({ webRtc: false }), onNotice: ignore }
+  const guests = []
+  for (let wave = 0; wave < 6; wave++) {
+    const joining = Array.from({ length: 11 }, () => workFor(link, { work: ignore }, options).then(closedLater))
+    guests.push(...(await Promise.all(joining)))
+  }
+  const notices: string[] = []
+  const stop = new AbortController()
+  const onNotice = ({ message }: { message: string }) => void notices.push(message)
+  const extra = workFor(link, { work: ignore }, { ...options, onNotice, signal: stop.signal }).catch(ignore)
+  await expect.poll(() => notices.join(), PATIENCE).toContain('all slots of its link are taken')
+  stop.abort()
+  await extra
+  expect(await queue.delete()).toBe(true)
+  expect(await Promise.all(guests.map(({ ended }) => ended))).toEqual(Array(66).fill('revoked'))
+}, 120_000)
+
+test('a guest of 0.6 is dropped once for a large result, and does the rest', async () => {
+  vi.stubGlobal('WebSocket', WebSocket)
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const path = new URL('../../fixtures/releases/0.6/page/tabkeeper.js', import.meta.url).href
+  const old: { workFor: typeof workFor } = await import(path)
+  const { queue, link } = await serving(4)
+  const work = vi.fn((n: unknown) => (n === 0 ? new Uint8Array(9000) : n))
+  closedLater(await old.workFor(link, { work }, { onNotice: ignore }))
+  const job = await queue.map('work', [0, 1, 2, 3])
+  await expect.poll(() => job.report(), PATIENCE).toMatchObject({ done: 3, reason: expect.stringContaining('5000') })
+  await expect.poll(() => queue.guests(), PATIENCE).toMatchObject([{ done: 3, refused: 1, ended: null }])
+  expect(work.mock.calls.filter(([n]) => n === 0)).toHaveLength(1)
+})
