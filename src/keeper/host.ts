@@ -26,7 +26,8 @@ export interface Host extends KeeperHost {
   /** Throws Unsupported with the remedy, for a method that needs a browser. */
   refuse(method: 'openGroup' | 'forget' | 'recover' | 'changeSecret'): never
   readonly clock: Clock
-  readonly openSocket: ConnectionParts['connect']
+  /** Returns the function that opens WebSockets. `failed` is told why one has not opened. */
+  readonly dial: (failed: (message: string) => void) => ConnectionParts['connect']
   /** Null without WebRTC. */
   readonly openConnection: OpenConnection | null
   /** See `QueueContext.wasStopped`. */

@@ -151,13 +151,22 @@ export async function guestMedia(
   const { signaling, iceServers } = options
   const host = hostOf(options)
   const ofPage = mediaOf(signaling)
-  const media = host === undefined ? ofPage : { urls: ofPage.urls, connect: host.openSocket }
+  // Unlike a browser, a host learns why a WebSocket does not open, such as an HTTP status of 401.
+  let dialFailure: string | undefined
+  const connect = host?.dial((message) => {
+    dialFailure = `it finds ${message}.`
+  })
+  const media = connect === undefined ? ofPage : { urls: ofPage.urls, connect }
   const { servers, openMedia, end } = connectMedia(media, route, failed)
   const stop = watchServers(servers, failed)
   const relay = relayOf(servers, failed)
   return {
     topicOf: (link, key) => clientTopic(key, link, new SeveralSignalings(openMedia()), relay),
-    whyUnreachable: () => whyUnreachable(servers),
+    whyUnreachable: () => {
+      const why = whyUnreachable(servers)
+      if (why === null) dialFailure = undefined
+      return dialFailure ?? why
+    },
     iceServers: chooseIceServers(iceServers, servers, failed),
     end: () => {
       stop()

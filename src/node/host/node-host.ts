@@ -62,8 +62,7 @@ export async function nodeHost(options: NodeHostOptions = {}): Promise<KeeperHos
   const host: Host = {
     runtime: 'node',
     clock: keeperClock,
-    // A guest reports an unreachable server by itself.
-    openSocket: signalDial(() => undefined),
+    dial: signalDial,
     openConnection,
     refuse: refuseInNode,
     check(given) {

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { workFor } from '../../../src/index.ts'
-import { nodeHost } from '../../../src/node/index.ts'
+import { nodeHost, SignalServer } from '../../../src/node/index.ts'
 import { closedLater, device, group, PATIENCE } from './node-devices.ts'
 
 const ignore = (): void => undefined
@@ -32,6 +32,21 @@ test('a link admits as many guests as it has slots, and ends with its queue', as
   expect(await queue.delete()).toBe(true)
   expect(await Promise.all(guests.map(({ ended }) => ended))).toEqual(Array(66).fill('revoked'))
 }, 120_000)
+
+test('a guest names the status with which a signaling server refuses it', async () => {
+  const { link } = await serving(1)
+  const listen = { host: '127.0.0.1', port: 0 }
+  const { address } = closedLater(await SignalServer.start({ listen, authorize: () => false }))
+  const stop = new AbortController()
+  onTestFinished(() => stop.abort())
+  const signaling = [`ws://127.0.0.1:${address.port}/?token=old`]
+  const host = await nodeHost({ webRtc: false })
+  const first = await new Promise<{ message: string }>((onNotice) => {
+    workFor(link, { work: ignore }, { host, signaling, onNotice, signal: stop.signal }).catch(ignore)
+  })
+  expect(first.message).toMatch(/\b401\b/)
+  expect(first.message).not.toMatch(/is down|token=old/)
+})
 
 test('a guest of 0.6 is dropped once for a large result, and does the rest', async () => {
   vi.stubGlobal('WebSocket', WebSocket)
