@@ -192,6 +192,16 @@ test('a page has one row, however often it connects, and to whichever serving pa
   expect(await rows()).toMatchObject([{ done: 5, slots: 2, ended: null }])
 })
 
+test.each([true, false])("with speculative: %s, an idle worker finishes a slow guest's item", async (speculative) => {
+  await invite()
+  ;(await serve({ speculative })).guest((n) => wait(200_000).then(() => n))
+  const job = await tabs.until(here.queue.map('work', numbers(8)))
+  await tabs.pass(500)
+  await tabs.until(here.queue.worker({ work: (n) => wait(400).then(() => n) }, { slots: 2, speculative: true }))
+  await tabs.pass(10_000)
+  expect(await tabs.until(job.progress())).toMatchObject({ done: speculative ? 8 : 7 })
+})
+
 test('a Buffer arrives as bytes at any depth', async () => {
   await invite()
   const bytes = (n: number) => Buffer.from([n])
