@@ -1,3 +1,5 @@
+import { withTrueSizes } from '../processes/blob-size.ts'
+import { wasStopped, watchStopSignals } from '../processes/stop-signals.ts'
 import { resolve } from 'node:path'
 import { KeeperError } from '../../base/errors.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -59,7 +61,10 @@ export async function nodeHost(options: NodeHostOptions = {}): Promise<KeeperHos
   const folder = data === undefined ? null : resolve(data)
   const webRtc = wantsWebRtc ? await loadWebRtc((message, isMissing) => isMissing || warn(message)) : null
   const openConnection = webRtc && nativeConnectionsBy(webRtc)
+  watchStopSignals()
   const host: Host = {
+    wasStopped,
+    checkResults: withTrueSizes,
     runtime: 'node',
     clock: keeperClock,
     dial: signalDial,
