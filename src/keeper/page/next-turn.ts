@@ -14,8 +14,9 @@ export function nextTurn(act: () => void): void {
   const { port1, port2 } = channel
   const run = (): void => {
     clearTimeout(timer)
-    // In Node a port with a listener would keep the process alive.
+    // In Node a port with a listener would keep the process alive, and in Deno even one without.
     port1.onmessage = null
+    Reflect.get(port1, 'unref')?.call(port1)
     for (const turn of turns.splice(0)) turn()
   }
   const timer = setTimeout(() => {
