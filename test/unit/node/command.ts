@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import type { Readable } from 'node:stream'
 import { CLI } from '../../fixtures/prebuilt.ts'
 
 export interface CommandOptions {
@@ -11,6 +12,8 @@ export interface CommandOptions {
    * seems full.
    */
   readonly blocksMax?: number | undefined
+  /** A program with its arguments, which prepares something and then executes the command. */
+  readonly through?: readonly string[]
 }
 
 /** Runs the command `tabkeeper` in a process of its own, and records its output. */
@@ -20,8 +23,8 @@ export class Command {
   /** What the process has written to both of its streams, in order. */
   output = ''
 
-  constructor(args: readonly string[], { env = {}, cli, blocksMax }: CommandOptions = {}) {
-    const command = [process.execPath, ...(cli === undefined ? CLI : [cli]), ...args]
+  constructor(args: readonly string[], { env = {}, cli, blocksMax, through = [] }: CommandOptions = {}) {
+    const command = [...through, process.execPath, ...(cli === undefined ? CLI : [cli]), ...args]
     const [file = '', ...rest] =
       blocksMax === undefined ? command : ['sh', '-c', `ulimit -f ${blocksMax}; exec "$@"`, 'sh', ...command]
     this.#child = spawn(file, rest, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -43,6 +46,11 @@ export class Command {
       const ended = await Promise.race([this.exit, new Promise<null>((resolve) => setTimeout(resolve, 50, null))])
       if (ended !== null && !pattern.test(this.output)) throw new Error(`ended by ${ended.join()}: ${this.output}`)
     }
+  }
+
+  /** The pipes from which `output` is read. */
+  get pipes(): readonly Readable[] {
+    return [this.#child.stdout, this.#child.stderr]
   }
 
   kill(signal: 'SIGTERM' | 'SIGKILL'): void {

@@ -1,32 +1,14 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { expect, onTestFinished, test } from 'vitest'
-import { Command } from './command.ts'
-import { device, folder, group, HANDLERS, hanging, untilEnded, WITH_TSX } from './node-devices.ts'
-
-const MODULE = fileURLToPath(HANDLERS)
-
-function work(link: string, ...args: string[]): Command {
-  const env = { TABKEEPER_LINK: link, ...(args.includes(MODULE) && { NODE_OPTIONS: WITH_TSX.join(' ') }) }
-  const command = new Command(['work', ...args], { env })
-  onTestFinished(async () => {
-    command.kill('SIGKILL')
-    await command.exit
-    expect(command.output).not.toContain('tk1-')
-  })
-  return command
-}
+import { expect, test } from 'vitest'
+import { usableCores } from '../../../src/node/work/cores.ts'
+import type { Command } from './command.ts'
+import { device, folder, group, hanging, PATIENCE, untilEnded } from './node-devices.ts'
+import { MODULE, owner, slotsOf, work, workWith } from './work-command.ts'
 
 async function failsWith(command: Command, remedy: RegExp): Promise<void> {
   expect((await command.exit)[0]).toBeGreaterThan(0)
   expect(command.output.replace(/^loaded .*\n/, '').split('\n')).toEqual([expect.stringMatching(remedy), ''])
-}
-
-async function owner() {
-  const keeper = await device({ ...(await group()), create: 'always' })
-  const guest = await keeper.invitation({ role: 'guest', queue: 'q', tasks: ['link', 'hang'] })
-  return { keeper, queue: keeper.queue('q'), links: { guest, member: await keeper.invitation() } }
 }
 
 test('each mistake gets one line with the remedy', async () => {
@@ -42,6 +24,8 @@ test('each mistake gets one line with the remedy', async () => {
   await Promise.all([
     failsWith(work('', empty), /TABKEEPER_LINK .* keeper.invitation/),
     failsWith(work('', empty, '--link', member.slice(0, -20)), /cut short.*ask for it again/),
+    failsWith(work('https://app.example.org/guest.html', empty), /# begins a comment: put the link in quotes/),
+    failsWith(work(member, empty, '--session-timeout', '1'), /--session-timeout must be from 2 to 86400 seconds/),
     failsWith(work('', member), /the link in TABKEEPER_LINK/),
     failsWith(work(member, 'absent.js'), /absent.js does not exist: name a module/),
     failsWith(work(member, moduleOf("import './absent.js'")), /install what it imports.*absent.js/),
@@ -54,7 +38,10 @@ test('each mistake gets one line with the remedy', async () => {
 test.each(['member', 'guest'] as const)('as a %s it runs tasks, and returns them on SIGTERM', async (role) => {
   const { queue, links } = await owner()
   if (role === 'guest') await queue.serveGuests()
-  const command = work(links[role], MODULE, '--slots', '1', ...(role === 'member' ? ['--data', folder()] : []))
+  // An environment file leaves such names.
+  const names = ['\ufeffTABKEEPER_LINK', 'TABKEEPER_LINK ', '# the link\nexport TABKEEPER_LINK', 'tabkeeper_link']
+  const env = Object.fromEntries(names.map((name) => [name, links[role]]))
+  const command = workWith({ env }, MODULE, ...(role === 'member' ? ['--data', folder()] : []))
   await command.waitFor(/joined|as a guest/)
   expect(await (await queue.add('link', null)).result()).toBe('none')
   await command.waitFor(/started link .*finished link/s)
@@ -83,4 +70,29 @@ test('after kill -9, neither a blocked child, nor its program, nor its files or 
   const workers = async (): Promise<number> => keeper.sync().then(() => keeper.getAllChildrenNumber('/tk/q/q/w'))
   await (await device(links.member, { data })).create('/back')
   expect(await workers()).toBe(0)
+})
+
+test('it says why it starts nothing while the files of a task are on an absent device', async () => {
+  const producer = await device({ ...(await group()), create: 'always', device: 'the producer' })
+  const link = await producer.invitation()
+  await producer.queue('q').add('echo', new File(['film'], 'holiday.mov'))
+  // The worker can join alone once the signaling server has the vote.
+  const hasServerVoted = async (): Promise<boolean> => {
+    const { voters, joint, devices } = await producer.inspect()
+    return !joint && voters.every((id) => devices?.[id]?.includes('signaling server'))
+  }
+  await expect.poll(hasServerVoted, PATIENCE).toBe(true)
+  await producer.close()
+  const command = work(link, MODULE, '--data', folder())
+  await command.waitFor(/echo \S+ waits: .*holiday.mov.*it is on the producer/)
+})
+
+test('each queue has one slot per core, and the session has the given timeout', async () => {
+  const { keeper, links } = await owner()
+  for (const name of ['q', 'idle']) await keeper.queue(name).configure({ keep: 1 })
+  const command = work(links.member, MODULE, '--data', folder(), '--session-timeout', '77')
+  await command.waitFor(/(working on.*){2}/s)
+  await keeper.sync()
+  expect(await slotsOf(keeper)).toEqual([usableCores()])
+  expect((await keeper.inspect()).sessions.map(({ timeout }) => timeout)).toContain(77_000)
 })
