@@ -1,6 +1,7 @@
 // Follows the guide to Node as a device. Only the package's source, sharp's version and the
 // signaling server's port differ.
 import { deepEqual, equal, match, ok } from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -62,7 +63,7 @@ async function describeResults(link: string): Promise<string[]> {
 }
 
 export async function checkNodeDevice(tarball: string, folder: string): Promise<void> {
-  const blocks = blocksOf('test/integration/package/node-device.ts', 'docs/guides/node-devices.md', 6)
+  const blocks = blocksOf('test/integration/package/node-device.ts', 'docs/guides/node-devices.md', 7)
   const [install = '', command = ''] = blocks.filter((block) => !block.startsWith('//'))
   const write = (name: string, content: string | Buffer): void => writeFileSync(join(folder, name), content)
   const shells: Shell[] = []
@@ -86,7 +87,7 @@ export async function checkNodeDevice(tarball: string, folder: string): Promise<
     [...withoutDom, '--typeRoots', join(MODULES, '@types'), 'convert.js', 'sort.js'],
     folder,
   )
-  equal(await run(process.execPath, ['--input-type=module', '-e', SORT], folder), 'a\nb\n')
+  equal(await run('node', ['--input-type=module', '-e', SORT], folder), 'a\nb\n')
 
   const site = await serveFolder(folder)
   const phone = new Puppets(new URL(site.url).origin, AWAKE)
@@ -95,14 +96,20 @@ export async function checkNodeDevice(tarball: string, folder: string): Promise<
     const signal = await type('tabkeeper signal --listen 127.0.0.1:0 --keep kept --first-start').prints(
       /ws:\/\/[\d.:]+/,
     )
+    for (const name of ['page.js', 'invite.js'])
+      write(name, readFileSync(join(folder, name), 'utf8').replace('ws://127.0.0.1:8787', signal))
+    const invitation = await run('node', ['invite.js'], folder, { GROUP_SECRET: randomBytes(32).toString('base64') })
+    const invited = type(`TABKEEPER_LINK='${invitation.trim()}' tabkeeper work handlers.js --data invited`)
+    await invited.prints(/joined "backend"/)
+    await invited.close()
+
     await phone.start()
     const { page } = await phone.open()
-    write('page.js', readFileSync(join(folder, 'page.js'), 'utf8').replace('ws://127.0.0.1:8787', signal))
     await page.evaluate(RUN_PAGE)
     await page.evaluate(() => window.keeper.queue('photos').pause())
     const link = String(await page.evaluate('logged[0]'))
     write('link.txt', link)
-    const node = (...args: string[]): Promise<string> => run(process.execPath, args, folder, { TABKEEPER_LINK: link })
+    const node = (...args: string[]): Promise<string> => run('node', args, folder, { TABKEEPER_LINK: link })
     const first = type(command)
     await first.prints(/working on the queue photos/)
     await page.waitForFunction(

@@ -1,0 +1,21 @@
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { blocksOf } from '../../fixtures/documents.ts'
+
+const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0
+
+test.runIf(hasSystemd)("systemd accepts the guide's unit without a warning", () => {
+  const [unit = ''] = blocksOf('test/unit/node/service-unit.test.ts', 'docs/guides/node-devices.md', 1)
+  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-test-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const path = join(folder, 'tabkeeper.service')
+  // The executable must exist.
+  writeFileSync(path, unit.replace('/opt/photos/node_modules/.bin/tabkeeper', process.execPath))
+  const { status, stderr } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' })
+  expect(status, stderr).toBe(0)
+  // Other lines concern the machine's own units.
+  expect(stderr).not.toContain('tabkeeper.service')
+})
