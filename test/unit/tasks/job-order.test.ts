@@ -91,3 +91,10 @@ test('a job that is refused, aborted or cancelled leaves its place', async () =>
   expect(await runs(cancelled, add('a'))).toBe('a')
   expect(await Promise.all(codes)).toEqual(['NodeExists', 'Aborted'])
 })
+
+test('calls keep their order directly after the group has been configured as ordered', async () => {
+  const { queue } = here
+  await tabs.until(queue.add('send', 'a', { group: 'h' }))
+  await tabs.until(here.another().configure({ eachGroup: { ordered: true } }))
+  expect(await runs(...[photo('b'), 'c'].map((input) => queue.add('send', input, { group: 'h' })))).toBe('abc')
+})
