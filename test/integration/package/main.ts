@@ -16,7 +16,7 @@ import { program } from './app.ts'
 import { checkBrowserNames } from './browser-names.ts'
 import { checkClone, checkCommands } from './commands.ts'
 import { checkDeclarations } from './declarations.ts'
-import { useNode24 } from './node-24.ts'
+import { switchToNode24 } from './node-24.ts'
 import { checkNodeDevice } from './node-device.ts'
 import { soakWorker } from './node-soak.ts'
 import { checkOtherPlatforms } from './other-platforms.ts'
@@ -173,7 +173,7 @@ try {
     await soakWorker(join(temporary, 'node-soak'))
     say("a worker's heaps, descriptors and folders stay level")
   }
-  if (words.includes('node-24')) await useNode24(join(temporary, 'node-24'))
+  if (words.includes('node-24')) await switchToNode24(join(temporary, 'node-24'))
   if (all || words.includes('node-device') || words.includes('node-24')) {
     await checkNodeDevice(tarball, join(temporary, 'node-device'))
     say('a Node process converts the photos of a phone for a laptop, across kill -9')

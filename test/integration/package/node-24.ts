@@ -6,7 +6,7 @@ import { run } from './run.ts'
  * Puts Node 24 first on the PATH of later commands. `TABKEEPER_NODE_24` names the folder of its
  * `node`. Without that variable, micromamba installs it from conda-forge into `folder`.
  */
-export async function useNode24(folder: string): Promise<void> {
+export async function switchToNode24(folder: string): Promise<void> {
   const version = (): Promise<string> => run('node', ['--version'], '.')
   if ((await version()).startsWith('v24.')) return
   const given = process.env['TABKEEPER_NODE_24']

@@ -1,8 +1,8 @@
-import type { Rule } from './model/plain-queue.ts'
 import { beforeEach, expect, test } from 'vitest'
 import { cases, fc } from '../../fixtures/fast-check.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { RELEASE_0_5, RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
+import type { Rule } from './model/plain-queue.ts'
 import { play } from './model/player.ts'
 import { ADDING_PROGRAM, PROGRAM } from './model/programs.ts'
 

@@ -89,7 +89,7 @@ export const PROGRAM = fc.record({
 /** Short programs that only add to ordered groups, so that many calls overlap. */
 export const ADDING_PROGRAM = fc.record({
   ...SETTINGS,
-  ordered: fc.constant(['g', 'h']),
+  ordered: oneOf<string[]>(['g', 'h']),
   steps: fc.array(fc.oneof(ADD, ADD, ITEMS), { minLength: 3, maxLength: 7, size: 'max' }),
 })
 
