@@ -13,7 +13,7 @@ const PAUSE_MAX: number = 5 * 60_000
 /** A look ends after this many waiting tasks. */
 const TASKS_MAX = 100
 
-/** Prints one line whenever the idle worker's queue begins to wait for files, until the signal aborts. */
+/** Prints a line when an idle worker's queue begins to wait for files, until the signal aborts. */
 export async function reportAbsentFiles(
   queue: TaskQueue<AnyTasks>,
   worker: TaskWorker,

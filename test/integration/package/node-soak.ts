@@ -1,5 +1,6 @@
 // Runs 50,000 small tasks and 2,000 with files through `tabkeeper work`, and checks that its heaps,
-// descriptors and folders are level in the second half. `SOAK_SCALE=0.1` runs a tenth. Needs Linux.
+// descriptors and folders are level in the second half. It needs Linux. `SOAK_SCALE=0.5` runs half
+// as many. In much shorter runs the heap still grows, because a replica's history is not yet full.
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
