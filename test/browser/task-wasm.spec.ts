@@ -14,7 +14,7 @@ test('Web Workers run jobs, and are replaced after a trap or a number of tasks',
     const job = await queue.map('predict', numbers(1000), { shared: { model: new Blob(['weights ']) } })
     const sum = await queue.add('sum', undefined, { after: [job] })
     const predictions = await job.result()
-    const worn = await queue.map('wear', numbers(26), { retry: { max: 6, backoff: 0 } })
+    const worn = await queue.map('wear', numbers(26))
     const renewed = window.keeper.queue('renewed')
     await renewed.worker(start, { renewAfter: 2 })
     return {
@@ -25,6 +25,18 @@ test('Web Workers run jobs, and are replaced after a trap or a number of tasks',
     }
   }, HANDLERS)
   expect(found).toEqual({ predictions: ['weights 0 1', '999 1'], sum: 1000, worn: 26, workers: 2 })
+})
+
+test('a handler that catches an error which its engine also throws has succeeded', async ({ tabs, complaints }) => {
+  const [page] = (await tabs(1)) as [Page]
+  await open(page, 'caught')
+  const texts = await page.evaluate(async (address) => {
+    const queue = window.keeper.queue('q')
+    await queue.worker(() => new Worker(address, { type: 'module' }))
+    return (await queue.map('recognize', ['broken', 'a', 'broken', 'b'])).result()
+  }, HANDLERS)
+  expect(texts).toEqual(['unreadable', 'a', 'unreadable', 'b'])
+  expect(complaints.splice(0).filter((one) => !one.includes('unreadable image'))).toEqual([])
 })
 
 test('a handler in a Web Worker neither floods its page, nor hangs, nor is blamed for a missing wasm file', async ({

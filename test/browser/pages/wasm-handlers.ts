@@ -40,5 +40,14 @@ serveTasks({
     void Promise.reject(new Error('the codec did not load'))
     return new Promise(() => undefined)
   },
+  // Like tesseract.js, this engine rejects the call and also throws from its listener.
+  recognize: (image: string) =>
+    new Promise((resolve, reject) => {
+      setTimeout(() => {
+        if (image !== 'broken') return resolve(image)
+        reject(new Error('unreadable image'))
+        throw new Error('unreadable image')
+      })
+    }).catch(() => 'unreadable'),
   wait: (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)),
 })
