@@ -1,6 +1,6 @@
-// Runs jobs with the default options on two real engines in Web Workers: transformers.js, which stays
-// broken after one bad input, and ffmpeg.wasm, which wears out. `npm run test:real-engines` installs
-// them in a temporary folder.
+// Runs jobs with the default options on two real engines in Web Workers: transformers.js, which
+// stays broken after one bad input, and ffmpeg.wasm, which wears out. `npm run test:real-engines`
+// installs them in a temporary folder.
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

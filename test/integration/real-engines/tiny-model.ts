@@ -14,7 +14,7 @@ const INT64 = 7
 /** The type of an attribute that is an integer. */
 const INT = 2
 
-/** Returns a model that converts exactly this many token ids to floats, and refuses other inputs. */
+/** Returns a model that converts this many token ids to floats, and refuses other inputs. */
 export function tinyModel(tokens: number): Uint8Array {
   const dimensions = [1, tokens].map((size) => field(1, [field(1, size)]))
   const tensor = (name: string, type: number): number[][] => [

@@ -1,0 +1,140 @@
+// When a runner is replaced, and which task gets an extra run in a new one.
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { sleep } from '../../../src/recipes/deadline.ts'
+import { NonRetryable, NotOnThisDevice, RetryAfter } from '../../../src/task-model/task-error.ts'
+import type { AddOptions, TaskContext } from '../../../src/task-model/task-types.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
+import { ExecutorTabs, numbers, type Place } from './executor-tabs.ts'
+import type { FilePage } from './file-queue-tabs.ts'
+
+let tabs: ExecutorTabs
+let here: FilePage
+/** The inputs that each runner has got, in the order in which the runners were started. */
+let runners: unknown[][]
+beforeEach(async () => {
+  captureWarnings()
+  tabs = new ExecutorTabs()
+  tabs.step = 100
+  await tabs.dispatch()
+  here = await tabs.page()
+  runners = []
+})
+afterEach(() => tabs.close())
+
+/** Starts a worker whose engine does what its input says. It stays broken after `poison`. */
+function work(place: Place = 'Web Worker', lastsFor = Number.POSITIVE_INFINITY): Promise<void> {
+  return tabs.work(place, (uncaught) => {
+    const inputs: unknown[] = []
+    runners.push(inputs)
+    const handler = async (input: unknown, { attempt, signal, saveCheckpoint }: TaskContext): Promise<unknown> => {
+      if (inputs.push(input) > lastsFor || input === 'trap') throw new WebAssembly.RuntimeError('out of bounds')
+      if (inputs.includes('poison') || input === 'bad') throw new Error('invalid dimensions')
+      if (input === 'unsaved') await saveCheckpoint('x'.repeat(20_000))
+      if (input === 'final') throw new NonRetryable('corrupt')
+      if (input === 'later' && attempt === 0) throw new RetryAfter(10)
+      if (input === 'declined') throw new NotOnThisDevice('too large')
+      if (input === 'caught' || input === 'stuck') uncaught('unreadable image')
+      if (input === 'slow' || input === 'stuck') await sleep(here.tab.clock, 20_000, signal)
+      return input
+    }
+    return { work: handler, other: handler }
+  })
+}
+
+/** Runs these tasks one after another, and returns the state and the number of failures of each. */
+async function run(inputs: readonly string[], options: AddOptions = {}, name = 'work'): Promise<string[]> {
+  const ends: string[] = []
+  for (const input of inputs) {
+    const task = await tabs.until(here.queue.add(name, input, options))
+    await tabs.until(Promise.race([task.result().catch(String), sleep(here.tab.clock, 12_000)]))
+    const { state, fails } = await tabs.until(task.report())
+    ends.push(`${state} ${fails}`)
+  }
+  return ends
+}
+
+describe.each([
+  ['Web Worker', 'failed 1'],
+  ['Web Worker of a guest', 'waiting 0'],
+] as const)('in a %s', (place, failed) => {
+  test('a single bad input runs once, and costs no reload', async () => {
+    await work(place)
+    expect(await run(['a', 'bad', 'b', 'bad'])).toEqual(['done 0', failed, 'done 0', failed])
+    expect(runners).toEqual([['a', 'bad', 'b', 'bad']])
+  })
+
+  test('the task after one that has broken the engine runs again in a new runner', async () => {
+    await work(place)
+    expect(await run(['poison', 'a', 'bad', 'b'])).toEqual([failed, 'done 0', failed, 'done 0'])
+    expect(runners).toEqual([
+      ['poison', 'a'],
+      ['a', 'bad', 'b'],
+    ])
+  })
+
+  test('a row of bad inputs causes one extra run', async () => {
+    await work(place)
+    expect(await run(['bad', 'bad', 'bad', 'poison', 'a', 'bad', 'b'])).toContain('done 0')
+    expect(runners).toEqual([['bad', 'bad'], ['bad'], ['bad'], ['poison'], ['a', 'bad', 'b']])
+  })
+
+  test('a trap is charged to its task only in a new runner', async () => {
+    await work(place, 2)
+    expect(await run(['a', 'b', 'c', 'trap', 'trap'])).toEqual(['done 0', 'done 0', 'done 0', failed, failed])
+    expect(runners).toEqual([['a', 'b', 'c'], ['c', 'trap'], ['trap'], ['trap']])
+  })
+
+  test('a task with maxCrashes: 0 gets no extra run', async () => {
+    await work(place)
+    await run(['poison', 'a', 'b', 'trap', 'c'], { maxCrashes: 0 })
+    expect(runners).toEqual([['poison', 'a'], ['b', 'trap'], ['c']])
+  })
+
+  test('a handler that catches an uncaught error succeeds, and its runner is replaced', async () => {
+    await work(place)
+    expect(await run(['a', 'caught', 'b'])).toEqual(['done 0', 'done 0', 'done 0'])
+    expect(runners).toEqual([['a', 'caught'], ['b']])
+  })
+
+  test('a run that does not end after an uncaught error runs again only if its runner was used', async () => {
+    await work(place)
+    expect(await run(['a', 'stuck'])).toEqual(['done 0', failed])
+    expect(runners).toEqual([['a', 'stuck'], ['stuck']])
+  })
+
+  test('an uncaught error ends a batch after its item', async () => {
+    await work(place)
+    const inputs = numbers(60).map((n) => (n === 40 ? 'caught' : n))
+    expect(await tabs.until(here.queue.map('work', inputs).then((job) => job.result()))).toEqual(inputs)
+    expect(runners.map((one) => one.at(-1) === 'caught')).toEqual([true, false])
+    expect(runners.flat()).toHaveLength(60)
+  })
+})
+
+test('a second failure that is not final replaces the runner, and uses a retry', async () => {
+  await work()
+  await run(['poison'])
+  expect(await run(['a'], { retry: { max: 1, backoff: 0 } })).toEqual(['done 1'])
+  expect(runners).toEqual([['poison', 'a'], ['a']])
+})
+
+test('five failures of one task replace the runner, and all count', async () => {
+  await work()
+  expect(await run(['bad'], { retry: { max: 6, backoff: 0 } })).toEqual(['failed 7'])
+  expect(runners.map(({ length }) => length)).toEqual([5, 2])
+})
+
+test('deliberate errors, refused calls, timeouts and the failures of another handler are no evidence', async () => {
+  await work()
+  await run(['bad'], {}, 'other')
+  await run(['bad', 'final', 'final', 'unsaved', 'declined', 'slow', 'slow', 'later'], { timeout: 500 })
+  expect(runners).toHaveLength(1)
+})
+
+test('the extra run gets a new runner at another worker too, and is the only one', async () => {
+  await work()
+  await work()
+  await tabs.until(here.queue.map('work', numbers(8), { batches: false }).then((job) => job.result()))
+  expect(await run(['trap'])).toEqual(['failed 1'])
+  expect(runners.filter((one) => one.includes('trap')).map((one) => one[0] === 'trap')).toEqual([false, true])
+})
