@@ -13,7 +13,7 @@ import { breaksRunner, isDeliberate, isLoadFailure, isTrap } from './unfit-error
 /** A runner is replaced after this many consecutive failures of one task. */
 const SAME_TASK_MAX = 5
 
-/** What becomes of a runner after a failure. `rerun` also gives the task an extra run in a new one. */
+/** What becomes of a runner after a failure. `rerun` also gives the task an extra run. */
 export type Verdict = 'keep' | 'replace' | 'rerun'
 
 export interface FailedRun extends Pick<Call, 'name' | 'standing'>, PoolFailure {
@@ -21,14 +21,15 @@ export interface FailedRun extends Pick<Call, 'name' | 'standing'>, PoolFailure 
   readonly id: string
   /** True if the runner has had earlier runs. */
   readonly isUsed: boolean
-  readonly isAborted: boolean
+  /** True if the page has caused the failure: it has aborted the run, or refused a call of it. */
+  readonly isProvoked: boolean
 }
 
 /** The recent failures in one runner. */
 export class RunnerHealth {
   /** True if code or a model has failed to load. Engines and browsers remember that. */
   hasFailedLoad = false
-  /** For each handler whose last run has failed, that task and its number of consecutive failures. */
+  /** For each handler whose last run has failed, that task and its consecutive failures. */
   readonly #rows = new Map<string, { readonly id: string | null; readonly count: number }>()
   readonly #distrusted: Set<string>
 
@@ -55,7 +56,7 @@ export class RunnerHealth {
       this.#rows.set(name, { id: null, count: 1 })
       return ifNoEvidence
     }
-    if (run.isAborted || run.isFinal || isDeliberate(failure) || lacksTempSpace(failure)) return ifNoEvidence
+    if (run.isProvoked || run.isFinal || isDeliberate(failure) || lacksTempSpace(failure)) return ifNoEvidence
     const row = this.#rows.get(name)
     const isSecond = row !== undefined && row.id !== id
     const count = 1 + (row?.count ?? 0)
