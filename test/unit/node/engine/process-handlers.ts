@@ -1,0 +1,19 @@
+import { serveTasks } from '../../../../src/task-worker/serve-tasks.ts'
+
+let isBroken = false
+
+/** An engine that stays broken after `poison`, and has an uncaught error for `unreadable`. */
+serveTasks({
+  async read(input: string): Promise<number> {
+    isBroken ||= input === 'poison'
+    if (isBroken) throw new Error('invalid dimensions')
+    if (input !== 'unreadable') return process.pid
+    await new Promise((resolve) => {
+      setTimeout(() => {
+        setTimeout(resolve, 50)
+        throw new Error('an expected uncaught error')
+      })
+    })
+    return process.pid
+  },
+})
