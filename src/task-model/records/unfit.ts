@@ -13,6 +13,7 @@
  */
 import { backoff } from '../../base/backoff.ts'
 import type { Labels } from '../names.ts'
+import { withoutMiddle } from './failure.ts'
 import type { TaskRecord } from './task-record.ts'
 
 export interface UnfitWorker {
@@ -86,7 +87,7 @@ export function withUnfit(
   const mustWait = unfit.some((known) => known.worker === worker) || others.length >= WORKERS_MAX
   let left = TEXT_MAX
   const latestFirst = [added, ...others.toReversed()].slice(0, WORKERS_MAX).map((one) => {
-    const text = one.why.slice(0, Math.min(WHY_MAX, left)).toWellFormed()
+    const text = withoutMiddle(one.why, Math.min(WHY_MAX, left)).toWellFormed()
     left -= text.length
     return { ...one, why: text }
   })
