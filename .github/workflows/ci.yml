@@ -58,6 +58,12 @@ jobs:
       - name: Let git read the checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/install
+      - if: matrix.stage == 'package-node-24'
+        uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - if: matrix.stage == 'package-node-24'
+        run: echo "TABKEEPER_NODE_24=$(dirname "$(command -v node)")" >> "$GITHUB_ENV"
       - run: npm run "test:$TIER" -- "$STAGE"
         env:
           STAGE: ${{ matrix.stage }}

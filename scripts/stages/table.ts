@@ -12,9 +12,9 @@ export interface Stage {
   readonly env?: Readonly<Record<string, string | undefined>>
   /**
    * By default, two stages run concurrently, because a browser test keeps about one core busy.
-   * Before them, the stages that take `all-cores` run one at a time. One `background` stage uses the
-   * idle time of both phases at the lowest priority, so it must have no deadline in real time. An
-   * `alone` stage runs when all others have ended.
+   * Before them, the stages that take `all-cores` run one at a time. One `background` stage uses
+   * the idle time of both phases at the lowest priority, so it must have no deadline in real time.
+   * An `alone` stage runs when all others have ended.
    */
   readonly lane?: 'all-cores' | 'background' | 'alone'
 }
@@ -119,6 +119,8 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   engines: npm('test:engines'),
   outbox: inWholeBrowser(npm('test:outbox')),
   package: npm('test:package', '--all'),
+  'package-node-24': npm('test:package', 'node-24'),
+  'package-node-soak': npm('test:package', 'node-soak'),
   zookeeper: npm('test:zookeeper'),
   devices: inWholeBrowser(npm('test:devices', '--long')),
   'nemesis-leveldb': nemesis(300, '--seeds', '1-10'),

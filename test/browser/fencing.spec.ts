@@ -8,8 +8,8 @@ import { childrenOf, inspect, open } from './in-page.ts'
 type Owner = 'mark' | 'version' | '0.4' | '0.5' | '0.6' | '0.6 mark'
 
 /**
- * Each of today's owners follows and precedes both of them, 0.5, and its own kind of 0.6. The founder
- * allows a journal.
+ * Each of today's owners follows and precedes both of them, 0.5, and its own kind of 0.6. The
+ * founder allows a journal.
  */
 const OWNERS: readonly Owner[] = [
   'mark',

@@ -34,8 +34,8 @@ export const open = (
   )
 
 /**
- * With these options a session outlasts a test's time limit. If it ends nevertheless, a crash or a goodbye
- * was detected, however slow the machine is.
+ * With these options a session outlasts a test's time limit. If it ends nevertheless, a crash or a
+ * goodbye was detected, however slow the machine is.
  */
 export const LONG_SESSION = { sessionTimeout: 600_000 } as const
 
