@@ -125,6 +125,19 @@ test("a batch in a guest's Web Worker keeps the results before one that is too l
   expect(await rows()).toMatchObject([{ done: 79, refused: 1, ended: null }])
 })
 
+test('if a guest is lost in a batch, the earlier results of that batch are kept', async () => {
+  await invite()
+  const pipe = (await serve()).connect()
+  tabs.lag = () => 50
+  const { clock } = here.tab
+  const work = (n: unknown) => wait(10).then(() => (n === 43 ? pipe.close() : new Blob([new Uint8Array(1)])))
+  const executor = new PageExecutor({ work }, clock)
+  new GuestRunner(pipe, { clock, executor, slots: 1, nextTurn: queueMicrotask, welcomed: ignore, ran: ignore })
+  const job = await tabs.until(here.queue.map('work', numbers(44), { timeout: 5000 }))
+  await tabs.pass(20_000)
+  expect(await tabs.until(job.progress())).toMatchObject({ done: 43, open: 1 })
+})
+
 test('an input with too many parts for a guest waits for a member', async () => {
   await invite()
   ;(await serve()).guest(() => 'guest')
