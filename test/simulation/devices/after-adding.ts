@@ -35,7 +35,7 @@ export const lossOf = (release: fc.Arbitrary<Release>): fc.Arbitrary<Loss> =>
       work: WORK.filter(({ resultBytes }) => resultBytes > 0),
       devices: fc.array(
         fc.record({
-          role: fc.constantFrom('working', 'working', 'idle'),
+          role: fc.constantFrom('working', 'working', 'working', 'idle'),
           speed: fc.constantFrom(0.3, 1, 3),
           mbit: fc.constantFrom(2, 4, 20),
           space: fc.constant(1e9),
@@ -47,14 +47,15 @@ export const lossOf = (release: fc.Arbitrary<Release>): fc.Arbitrary<Loss> =>
       adder: fc.nat(2),
       lostAfterAdder: fc.constantFrom(0, 0, 0, 1, 2),
       resolved: fc.constantFrom(0.2, 0.6, 1),
-      isAfterRun: fc.boolean(),
-      delay: fc.oneof(
-        fc.constant(0),
-        fc.nat(100).map((percent) => (percent / 100) ** 2),
+      moment: fc.oneof(
+        { weight: 2, arbitrary: fc.constant({ delay: 0, isAfterRun: false }) },
+        { weight: 1, arbitrary: fc.constant({ delay: 0, isAfterRun: true }) },
+        { weight: 1, arbitrary: fc.record({ delay: fc.nat(100).map((n) => n / 100), isAfterRun: fc.boolean() }) },
       ),
     })
-    .map(({ devices, adder, lostAfterAdder, ...rest }) => ({
+    .map(({ devices, adder, lostAfterAdder, moment, ...rest }) => ({
       ...rest,
+      ...moment,
       devices: devices.map((who, at) => (at === adder ? { ...who, release: TODAY } : who)),
       adder,
       lost: (adder + lostAfterAdder) % devices.length,
