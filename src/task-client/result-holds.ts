@@ -35,6 +35,8 @@ export class ResultHolds {
   readonly #holds = new Map<string, Hold>()
   /** Cancels the next round. Null if none is planned or running. */
   #stopTimer: (() => void) | null = null
+  /** True once the loop has ended. A read that was in flight may still report tasks. */
+  #isOver = false
 
   constructor(context: QueueContext, paths: QueuePaths, yielded: ReadonlySet<number>) {
     this.#context = context
@@ -43,13 +45,14 @@ export class ResultHolds {
   }
 
   add({ id, record, first, count }: EndedTask): void {
-    if (record?.state !== 'done' || !hasFiles(record.value)) return
+    if (this.#isOver || record?.state !== 'done' || !hasFiles(record.value)) return
     const since = this.#context.clock.now()
     this.#holds.set(id, { id, first, count, since, dueAt: since + ROUND / 2 })
     this.#planRound()
   }
 
   [Symbol.dispose](): void {
+    this.#isOver = true
     this.#holds.clear()
     this.#stopTimer?.()
   }

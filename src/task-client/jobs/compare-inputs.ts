@@ -15,7 +15,10 @@ export interface Comparison {
   readonly signal: AbortSignal | undefined
 }
 
-/** Resolves with true if the inputs are the results of the job from which all stored items have come. */
+/**
+ * Resolves with true if the inputs are the results of the job from which all stored items have
+ * come.
+ */
 async function hasSameSource({ inputs, ledger, signal }: Comparison): Promise<boolean> {
   if (!inputs.keepsIndexes || ledger.undigested.length > 0) return false
   await inputs.sourceJob?.untilDecided(signal)
@@ -69,7 +72,8 @@ export async function compareInputs(comparison: Comparison): Promise<void> {
   for (const [from, to] of ledger.spans) await reach(from, to - from)
   if (ledger.entries.some(({ spans, digest }) => digest !== ledger.digestOf(spans))) throw oneOf(first, sizeOf(deleted))
   // COMPAT(0.6): Its ledger has no digests. Like that release, this one trusts the remaining tasks.
-  // That is unsafe if none remains, or if a retry may have shifted the numbering of a job's results.
+  // That is unsafe if none remains, or if a retry may have shifted the numbering of a job's
+  // results.
   const last = (ledger.undigested.at(-1)?.[1] ?? 0) - 1
   if (last < 0 || head.total !== null || head.hasDigests !== true) return
   if (tracker.tasks.size === 0 || (includes(deleted, last) && (await inputs.sourceJob?.hasRetriedItem())))

@@ -163,8 +163,8 @@ export class JobOpening implements Opening {
   }
 
   /**
-   * Overwrites the head, unless it has changed. The id never lacks a job, so a task may already have
-   * it in `after`. The old job's tasks have another prefix, and are left to retention.
+   * Overwrites the head, unless it has changed. The id never lacks a job, so a task may already
+   * have it in `after`. The old job's tasks have another prefix, and are left to retention.
    */
   async #replace(parts: WriterParts, { id, key, age, tracker }: ExpiredJob): Promise<void> {
     const { head, shared, signal } = this.#plan

@@ -29,10 +29,8 @@ test('a batch that splits during the read is counted once', async () => {
   const { queue, tab } = await tabs.page()
   const seen = (await tabs.until(queue.job(job.id))) ?? expect.unreachable()
   // Each step of a read takes long enough for batches to split.
-  const multiRead = tab.client.multiRead.bind(tab.client)
-  vi.spyOn(tab.client, 'multiRead').mockImplementation((...given) => sleep(200).then(() => multiRead(...given)))
   const getChildren = tab.client.getChildren.bind(tab.client)
-  vi.spyOn(tab.client, 'getChildren').mockImplementation((...given) => sleep(50).then(() => getChildren(...given)))
+  vi.spyOn(tab.client, 'getChildren').mockImplementation((...given) => sleep(100).then(() => getChildren(...given)))
   await tabs.until(here.queue.worker({ check }, { slots: 2 }))
   for (let open = 1; open > 0; ) {
     const progress = await tabs.until(seen.progress())
