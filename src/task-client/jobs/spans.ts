@@ -28,8 +28,10 @@ function search(spans: readonly Span[], index: number): number {
   return low
 }
 
-export const includes = (spans: readonly Span[], index: number): boolean =>
-  (spans[search(spans, index)]?.[0] ?? Number.POSITIVE_INFINITY) <= index
+export const overlaps = (spans: readonly Span[], [from, to]: Span): boolean =>
+  (spans[search(spans, from)]?.[0] ?? to) < to
+
+export const includes = (spans: readonly Span[], index: number): boolean => overlaps(spans, [index, index + 1])
 
 /** Returns the items of `spans` that are not in `others`. */
 export function difference(spans: readonly Span[], others: readonly Span[]): readonly Span[] {

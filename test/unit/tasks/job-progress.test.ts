@@ -22,20 +22,24 @@ const numbers = (length: number): number[] => Array.from({ length }, (_, at) => 
 const elsewhere = async ({ id }: Job<unknown>): Promise<Job<unknown>> =>
   (await tabs.until((await tabs.page()).queue.job(id))) ?? expect.unreachable()
 
-test('a batch that splits during the read is counted once', async () => {
+test.each(['stored', 'adding'])('a batch that splits during a read counts once; inputs: %s', async (inputs) => {
   const check = (n: number) => sleep(10).then(() => (n % 25 === 24 ? Promise.reject(new NonRetryable('bad row')) : n))
-  const job = await tabs.until(here.queue.map('check', numbers(500)))
-  await tabs.until(job.added)
+  async function* rows(): AsyncGenerator<number> {
+    yield* numbers(300)
+    if (inputs === 'adding') await sleep(1e6)
+  }
+  const job = await tabs.until(here.queue.map('check', rows()))
+  await tabs.pass(500)
   const { queue, tab } = await tabs.page()
   const seen = (await tabs.until(queue.job(job.id))) ?? expect.unreachable()
   // Each step of a read takes long enough for batches to split.
   const getChildren = tab.client.getChildren.bind(tab.client)
   vi.spyOn(tab.client, 'getChildren').mockImplementation((...given) => sleep(100).then(() => getChildren(...given)))
   await tabs.until(here.queue.worker({ check }, { slots: 2 }))
-  for (let open = 1; open > 0; ) {
+  for (let ended = 0; ended < 300; ) {
     const progress = await tabs.until(seen.progress())
-    open = progress.open
-    expect([progress.total, open + progress.done + progress.failed, progress.collected]).toEqual([500, 500, 0])
+    ended = progress.done + progress.failed
+    expect(progress).toMatchObject({ total: 300, collected: 0, inputs })
   }
 })
 
