@@ -6,7 +6,7 @@ import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
 import { type Replacement, requiredLabels } from './records/capabilities.ts'
 import { lackedSpace } from './records/file-wait.ts'
-import { entryOf, isJobPart, JOB_OPEN, retentionOfHead } from './records/job-records.ts'
+import { entryOf, isJobPart, JOB_OPEN, mayHaveLedger, retentionOfHead } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
 import { filesOf } from './values/file-part.ts'
@@ -58,7 +58,7 @@ export interface TaskFacts {
   readonly hasBegun: boolean
   /** True if it has no place in an ordered group until it is due. */
   readonly joinsWhenDue?: boolean
-  /** For the head of a job whose inputs are not all stored, the prefix of its tasks' ids. */
+  /** For the head of a job that may still have a writer or a ledger, the prefix of its tasks' ids. */
   readonly incomplete?: string | undefined
   /** How many of its attempts have failed. */
   readonly fails: number
@@ -158,7 +158,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     attempt: record.attempt,
     hasBegun: record.attempt > (record.waitsAt ?? 0) && record.failure?.name !== JOB_OPEN,
     joinsWhenDue: record.attempt === 0 && (record.runAt > 0 || (record.delay > 0 && !record.isDebounced)),
-    incomplete: entry.kind === 'head' && entry.state.total === null ? entry.prefix : undefined,
+    incomplete: entry.kind === 'head' && mayHaveLedger(entry.state) ? entry.prefix : undefined,
     fails: record.fails,
     // `by` names the last run, as `<worker id>/<lease name>`.
     failedAt: record.state === 'wait' && record.fails > 0 ? (record.by?.split('/', 1)[0] ?? '') : '',

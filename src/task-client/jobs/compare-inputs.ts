@@ -1,5 +1,6 @@
 // Decides whether the inputs of a `map` call are those with which its job was begun.
 import { KeeperError } from '../../base/errors.ts'
+import { TaskError } from '../../task-model/task-error.ts'
 import { digestOfRange } from './input-digest.ts'
 import type { JobInputs } from './job-inputs.ts'
 import type { JobLedger } from './job-ledger.ts'
@@ -28,8 +29,12 @@ async function hasSameSource({ inputs, ledger, signal }: Comparison): Promise<bo
 /** Resolves with true if the first input is known to differ from the stored one. */
 export async function beginsDifferently(comparison: Comparison): Promise<boolean> {
   const { inputs, ledger, signal } = comparison
-  if (ledger.first === undefined || (await hasSameSource(comparison))) return false
-  await inputs.reach(0, 1, signal)
+  if (await hasSameSource(comparison)) return false
+  // The inputs from another job differ unless both jobs have the same first result.
+  if (ledger.first === undefined) return inputs.keepsIndexes && ledger.undigested.length === 0
+  await inputs.reach(0, 1, signal).catch((error: unknown) => {
+    if (!inputs.keepsIndexes || !(error instanceof TaskError)) throw error
+  })
   return inputs.digests[0] !== ledger.first
 }
 

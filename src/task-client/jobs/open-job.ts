@@ -1,4 +1,5 @@
 // Creates the head of a job, or finds the job that a `map` call resumes.
+import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { warn } from '../../client/known-options.ts'
@@ -29,6 +30,15 @@ interface ExpiredJob extends Comparison {
   readonly age: number
 }
 
+/** Whether the call has the job's lock. */
+type Role = 'holder' | 'standby'
+
+/** Returns false for the error of a job that another call has just replaced or deleted. */
+function unlessGone(error: unknown): false {
+  if (hasCode(error, 'NoNode') && error.path === 'id') return false
+  throw error
+}
+
 export class JobOpening implements Opening {
   /** Set by `open`. */
   key!: JobKey
@@ -49,7 +59,7 @@ export class JobOpening implements Opening {
   async open(parts: WriterParts, lock: WriterLock): Promise<void> {
     const { context, paths } = parts
     const { client } = context
-    const { id, inputs, head, shared, single, signal } = this.#plan
+    const { id, head, shared, signal } = this.#plan
     const isWrittenOrFree = async (watch: Watch): Promise<boolean> =>
       (await client.exists(paths.record(id), { watch })) !== null ||
       (await dataOrNull(client, lock.path, { watch })) === null
@@ -68,43 +78,67 @@ export class JobOpening implements Opening {
       }
       await this.#adopt(parts, stored)
       if (isSameCall(stored.record, head)) return
-      const expired = hasLock ? await this.#findExpired(parts) : null
-      if (expired !== null) {
-        const isUseless = expired.ledger.size === 0 || stored.head.name !== single.name
-        if (isUseless || (inputs.size !== null && (await beginsDifferently(expired)))) {
-          await this.#replace(parts, expired)
-          continue
-        }
-        // `map` must not wait for an iterator, which may only yield once `map` has resolved.
-        if (inputs.size === null) {
-          this.decided = new Promise((resolve) => {
-            this.#onDecided = resolve
-          })
-          return
-        }
-      }
-      return this.#resume(parts, hasLock ? 'holder' : 'standby')
+      if (await this.#join(parts, lock, hasLock ? 'holder' : 'standby').catch(unlessGone)) return
     }
   }
 
-  /** Replaces or resumes an expired job, if `open` has left that to an iterator. Needs the lock. */
-  async decide(parts: WriterParts): Promise<void> {
-    if (this.#onDecided === null) return
-    try {
-      // An earlier session may have replaced the job, and missed the reply.
-      if (!(await this.#adoptOwn(parts))) await this.#replaceOrResume(parts)
-    } catch (error) {
+  /** Resumes the job of an earlier call. Resolves with false if its head must be read again. */
+  async #join(parts: WriterParts, lock: WriterLock, role: Role): Promise<boolean> {
+    const { inputs, single } = this.#plan
+    const expired = await this.#findExpired(parts)
+    if (expired !== null) {
+      const isUseless = expired.ledger.size === 0 || expired.tracker.head.name !== single.name
+      if (isUseless || (inputs.size !== null && (await beginsDifferently(expired)))) {
+        await this.#supersede(parts, lock, role, expired)
+        return false
+      }
+      // `map` must not wait for an iterator, which may only yield once `map` has resolved.
+      if (inputs.size === null) {
+        this.decided = new Promise((resolve) => {
+          this.#onDecided = resolve
+        })
+        return true
+      }
+    }
+    await this.#resume(parts, role)
+    return true
+  }
+
+  /** Replaces or resumes an expired job, if `open` has left that to an iterator. */
+  async decide(parts: WriterParts, lock: WriterLock): Promise<void> {
+    const { id, signal } = this.#plan
+    const step = async (): Promise<boolean> => {
+      const role = (await lock.tryAcquire(signal)) ? 'holder' : 'standby'
+      const expired = await this.#findExpired(parts)
+      if (expired === null || !(await this.#beginsDifferently(parts, expired))) {
+        await this.#resume(parts, role)
+        return true
+      }
+      await this.#supersede(parts, lock, role, expired)
+      return false
+    }
+    while (this.#onDecided !== null) {
+      const stored = await readHead(parts.context.client, parts.paths, id)
       // The job was deleted, which the writer reports as a cancellation.
-      if (!hasCode(error, 'NoNode') || error.path !== 'id') throw error
+      if (stored === null || stored.head.ending === 'delete') break
+      // This call, in an earlier session too, or another one has replaced the job.
+      if (stored.prefix !== this.key.prefix) await this.#adopt(parts, stored)
+      if (isSameCall(stored.record, this.#plan.head) || (await step().catch(unlessGone))) break
     }
     this.settle()
   }
 
-  async #replaceOrResume(parts: WriterParts): Promise<void> {
-    const expired = await this.#findExpired(parts)
-    if (expired === null || !(await this.#beginsDifferently(parts, expired))) return this.#resume(parts, 'holder')
-    this.replacing = this.#replace(parts, expired)
-    await this.replacing
+  /** Replaces the job. A standby waits instead, until the holder has done that or has stopped. */
+  async #supersede(parts: WriterParts, lock: WriterLock, role: Role, expired: ExpiredJob): Promise<void> {
+    const { client } = parts.context
+    if (role === 'holder') {
+      this.replacing = this.#replace(parts, expired)
+      return this.replacing
+    }
+    const isChangedOrFree = async (watch: Watch): Promise<boolean> =>
+      (await client.exists(parts.paths.record(expired.id), { watch }))?.version !== expired.tracker.headVersion ||
+      (await dataOrNull(client, lock.path, { watch })) === null
+    await untilTrue(client, isChangedOrFree, expired.signal)
   }
 
   /** Makes `key` final. */
@@ -122,14 +156,6 @@ export class JobOpening implements Opening {
       inputs.readSourceJob({ keepsIndexes: head.keepsIndexes === true, isOrdered })
     }
     this.key = { job: id, prefix }
-  }
-
-  /** Resolves with true if the head is this call's. */
-  async #adoptOwn(parts: WriterParts): Promise<boolean> {
-    const stored = await readHead(parts.context.client, parts.paths, this.#plan.id)
-    if (stored === null || !isSameCall(stored.record, this.#plan.head)) return false
-    await this.#adopt(parts, stored)
-    return true
   }
 
   async #comparison({ context, paths }: WriterParts): Promise<Comparison> {
@@ -156,7 +182,8 @@ export class JobOpening implements Opening {
     const stop = new AbortController()
     const changed = untilHeadChanges(context.client, paths.record(expired.id), expired.tracker.headVersion, stop.signal)
     try {
-      return await Promise.race([beginsDifferently(expired), changed.then(() => false)])
+      // The writer reports an error of the inputs, and leaves the job as it is.
+      return await Promise.race([beginsDifferently(expired).catch(swallow(false)), changed.then(() => false)])
     } finally {
       stop.abort()
     }
@@ -171,10 +198,11 @@ export class JobOpening implements Opening {
     const record = asHead(head, { ...(headOf(head) as JobState), addedAtAge: age })
     const also = await ledgerDeletion(parts.context.client, parts.paths, key.prefix)
     await write(parts, { id, record, replaces: tracker.headVersion, also }, shared, signal)
-    await this.#adoptOwn(parts)
+    const stored = await readHead(parts.context.client, parts.paths, id)
+    if (stored !== null && isSameCall(stored.record, head)) await this.#adopt(parts, stored)
   }
 
-  async #resume(parts: WriterParts, role: 'holder' | 'standby'): Promise<void> {
+  async #resume(parts: WriterParts, role: Role): Promise<void> {
     const { context, paths } = parts
     const { single, sharedDigest } = this.#plan
     const comparison = await this.#comparison(parts)

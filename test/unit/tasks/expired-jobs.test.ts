@@ -77,12 +77,27 @@ test.each([
   expect([booked.sort((a, b) => Number(a) - Number(b)), await exists()]).toEqual([numbers(60), false])
 })
 
-test('a page of 0.6 resumes an import, and its head then goes with its keepFor', async () => {
+test('a page of 0.6 skips no input, and the head and the ledger then go with keepFor', async () => {
   await serve()
   await interrupt()
-  await tabs.until((await map(numbers(60), {}, await tabs.page({}, tabs.browser, RELEASE_0_6))).added)
+  const others = numbers(60).map((n) => n + 100)
+  await tabs.until((await map(others, {}, await tabs.page({}, tabs.browser, RELEASE_0_6))).added)
   await collect()
-  expect([booked.length, new Set(booked).size, await exists()]).toEqual([60, 60, false])
+  expect([new Set(booked.slice(40)), await exists(), await ledgerNodes()]).toEqual([new Set(others), false, []])
+})
+
+test.each([
+  ['collections', () => [7, 8]],
+  ['iterators', () => [7, 8].values()],
+])('two pages that replace a job with the same %s both get its results', async (_, inputs) => {
+  await serve()
+  await interrupt()
+  const results = [await tabs.page(), await tabs.page()].map(async ({ queue }) => {
+    const job = await queue.map('book', inputs(), { id: 'j', keepFor: 0 })
+    await job.progress()
+    return job.result()
+  })
+  expect([...(await tabs.until(Promise.all(results))), booked.slice(40)]).toEqual(Array(3).fill([7, 8]))
 })
 
 test('an incomplete job stays for a longer keepFor, and not if it is cancelled or has no id', async () => {
@@ -188,12 +203,30 @@ test('a file that was unreadable may differ, although the tasks around it are de
   expect(booked).toHaveLength(4)
 })
 
-test('an import of 0.6 of which no task remains is refused, since nothing can be compared', async () => {
+test('an import whose unreadable item was deleted is resumed', async () => {
+  const gone = photo('bb')
+  const fail = () => Promise.reject(new DOMException('gone', 'NotFoundError'))
+  Object.assign(gone, { slice: () => gone, arrayBuffer: fail, stream: () => new ReadableStream({ pull: fail }) })
+  await serve()
+  await tabs.until(here.queue.configure({ keep: 0, keepFailed: 0 }))
+  await tabs.errorOf((await map([1, gone, 3, () => 'cannot be sent'])).added)
+  await collect()
+  await tabs.until((await map([1, gone, 3, 4])).added)
+  await tabs.pass(1000)
+  expect(booked).toEqual([1, 3, 4])
+})
+
+test('an import that 0.6 has begun goes with its keepFor, since nothing could be compared', async () => {
   await serve()
   await interrupt(numbers(40), {}, await tabs.page({}, tabs.browser, RELEASE_0_6))
+  expect(await tabs.until((await map([7])).result())).toEqual([7])
+})
+
+test('an import that 0.6 has continued is refused once no task remains', async () => {
+  await serve()
+  await tabs.errorOf((await map(stopping(numbers(5)))).added)
+  await interrupt(numbers(40), {}, await tabs.page({}, tabs.browser, RELEASE_0_6))
   await expect(map(numbers(60))).rejects.toThrow(/cannot be resumed.*delete that job/)
-  await tabs.until(here.queue.job('j').then((job) => job?.delete()))
-  expect(await tabs.until((await map([1])).result())).toEqual([1])
 })
 
 test('spans behave like sets', () => {

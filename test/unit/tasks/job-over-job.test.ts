@@ -129,6 +129,33 @@ test('a second call does not need the results that the first one has stored', as
   expect(runs).toHaveLength(10)
 })
 
+test('an ordered group is resumed although the first results are deleted', async () => {
+  await tabs.until(here.queue.configure({ keep: 0, groups: { line: { ordered: true } } }))
+  special.set(3, () => sleep(30_000)).set(4, () => sleep(1e6))
+  const a = await first(5, { keepFor: 0 })
+  const stop = new AbortController()
+  await second(a, { id: 'b', group: 'line', signal: stop.signal })
+  await tabs.pass(25_000, 250)
+  stop.abort()
+  await second(a, { id: 'b', group: 'line' })
+  await tabs.pass(10_000, 250)
+  expect(taken()).toEqual(numbers(4))
+})
+
+test.each([
+  [[-1, 1], [10, 11], 2],
+  [[0, -1], [-1, 11], 1],
+])('after keepFor, a job over %j is replaced by one over %j', async (before, after, count) => {
+  special.set(-1, fail)
+  for (const inputs of [before, after]) {
+    runs = []
+    const a = await tabs.until(here.queue.map('fetch', inputs))
+    await tabs.errorOf((await second(a, { id: 'b', keepFor: 0 })).added)
+    await tabs.pass(15_000, 250)
+  }
+  expect(runs).toHaveLength(count)
+})
+
 test('the results of another job are compared by their values', async () => {
   special.set(2, fail)
   await tabs.errorOf((await second(await first())).added)
