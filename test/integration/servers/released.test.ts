@@ -1,6 +1,7 @@
 // The stores and processes of recent releases, with today's.
 
 import { randomBytes } from 'node:crypto'
+import { chmodSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { APPEND } from '../../../src/base/server-log-protocol.ts'
 import { CLI } from '../../fixtures/prebuilt.ts'
@@ -116,4 +117,20 @@ test('the commands, the unit, the image and the nginx configuration of the guide
       await Promise.all([server.stop(), nginx.end()])
     }
   }
+})
+
+test('the image of the guides of 0.5 and 0.6 still serves pages, from a folder that others can read', async () => {
+  const host = new LevelHost()
+  onTestFinished(() => host.end())
+  const image = exampleOf('0.6 hosting.md 3')
+  expect(exampleOf('0.5 hosting.md 3')).toBe(image)
+  const lineOf = (start: string): string => new RegExp(`^${start} (.*)`, 'm').exec(image)?.[1] ?? ''
+  const local = lineOf('ENV').replace('8787', '0').replace('3478', '127.0.0.1:0').replace('/kept', host.keep)
+  const variables = Object.fromEntries(local.split(' ').map((one) => one.split('=')))
+  chmodSync(host.keep, 0o755)
+  expect(await tabkeeper(['init'], variables).ended).toBe(0)
+  const server = await tabkeeper(JSON.parse(lineOf('CMD')), variables).prints(/ws:\S+\n/)
+  onTestFinished(async () => void (await server.stop()))
+  const url = `ws://127.0.0.1:${/ws:\S+:(\d+)/.exec(server.output)?.[1]}/`
+  expect(await (await Client.log(url, hex())).append(SNAPSHOT)).toMatchObject({ type: 'stored' })
 })
