@@ -1,6 +1,6 @@
 // Tells our LevelDB files from those of other programs, without opening LevelDB. Opening it renames
 // `LOG`, and deletes every numbered file that it does not need, whoever has written that file.
-import { constants, copyFile, link, readFile, stat } from 'node:fs/promises'
+import { constants, copyFile, link, readFile, rename, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ifCode, ifMissing, namesIn, peek, warnOfForeign } from '../folders/file-system.ts'
 import type { StoreKind } from '../folders/store-folder.ts'
@@ -90,13 +90,25 @@ export async function saveLookalikes(folder: string): Promise<void> {
     found.push(name)
     // The inode number makes the name the same at each start, and different for a later file.
     const saved = `${path}.saved-${(await stat(path)).ino}`
+    if (hasHigherNumber(name, manifest)) {
+      await rename(path, saved)
+      continue
+    }
     await link(path, saved)
       // The file may belong to another user, or the file system may have no hard links.
       .catch(() => copyFile(path, saved, constants.COPYFILE_EXCL))
       .catch(ifCode(['EEXIST'], null))
   }
-  warnOfForeign(folder, found, 'LevelDB may delete files with such names, so each is also kept as NAME.saved-NUMBER.')
+  warnOfForeign(folder, found, 'LevelDB may delete files with such names, so each is kept as NAME.saved-NUMBER.')
 }
+
+/**
+ * True for a name such as `20270101.log`. LevelDB would continue its own numbering from there, and
+ * so write its log to the next day's name. Other files keep their name, because one of them may be
+ * a damaged file of the store, which must not open without it.
+ */
+const hasHigherNumber = (name: string, manifest: string): boolean =>
+  (/\d+/.exec(name)?.[0].length ?? 0) > manifest.length + 1
 
 async function isLookalike(path: string, name: string, manifest: string): Promise<boolean> {
   if (!/^(LOG(\.old)?|MANIFEST-\d+|\d+\.(log|ldb|sst|dbtmp))$/.test(name)) return false

@@ -58,8 +58,7 @@ async function isContact(file: string): Promise<boolean> {
 /** Removes our contact files from the folder, and returns the name for a new one. */
 async function removeContacts(folder: string): Promise<string> {
   const file = join(folder, FILE)
-  await rm(join(folder, SPARE_FILE), { force: true })
-  if (await isContact(file)) await rm(file, { force: true })
+  for (const one of [file, join(folder, SPARE_FILE)]) if (await isContact(one)) await rm(one, { force: true })
   return (await lstat(file).catch(ifMissing(null))) === null ? FILE : SPARE_FILE
 }
 

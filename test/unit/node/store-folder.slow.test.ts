@@ -141,6 +141,18 @@ describe('a store that lies directly in a folder', () => {
     }
   })
 
+  test("does not write its log to the name of the application's next dated log", async () => {
+    captureWarnings()
+    const data = folder()
+    await (await Gateway.start({ listen, data })).close()
+    for (const name of ['20270101.log', '20270102.log', '20270103.log']) {
+      expect(readdirSync(data)).not.toContain(name)
+      writeForeign(data, [name])
+      await (await Gateway.start({ listen, data })).close()
+    }
+    expect(readdirSync(data).filter((name) => name.includes('.saved-'))).toHaveLength(3)
+  })
+
   test('takes the unfinished files of a crash for its own', async () => {
     const warnings = captureWarnings()
     const top = folder()
