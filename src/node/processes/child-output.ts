@@ -8,6 +8,8 @@ import { swallow } from '../../base/debug.ts'
 
 /** How long a program that has left the child's process group may still print, in milliseconds. */
 const READ_AFTER_EXIT = 1000
+/** Output is dropped while this many bytes wait for a stalled reader. */
+const BUFFERED_MAX = 64 * 1024 * 1024
 
 /** Returns the `stdio` of a child for this descriptor. A terminal or a file is inherited. */
 export function stdioOf(descriptor: 1 | 2): 'pipe' | 'inherit' {
@@ -22,7 +24,13 @@ export function forwardOutput(child: ChildProcess): void {
     const written = (error?: Error | null): void => {
       if (error && !to.listeners('error').includes(ignore)) to.once('error', ignore)
     }
-    from.on('data', (chunk) => to.write(chunk, written)).on('error', ignore)
+    let isDropping = false
+    from.on('error', ignore).on('data', (chunk) => {
+      const isFull = to.writableLength > BUFFERED_MAX
+      if (!isFull) to.write(chunk, written)
+      else if (!isDropping) to.write('\ntabkeeper: output was dropped here, because its reader stalled\n', written)
+      isDropping = isFull
+    })
     child.once('exit', () => setTimeout(() => from.destroy(), READ_AFTER_EXIT).unref())
   }
   if (child.stdout) forward(child.stdout, process.stdout)

@@ -17,13 +17,21 @@ function noteSignal(): void {
   setImmediate(joinOtherListeners)
 }
 
+/** Marks the listener, so that two copies of this module do not take each other for the application. */
+const OURS = Symbol.for('tabkeeper.noteSignal')
+Object.assign(noteSignal, { [OURS]: true })
+
 const hasOtherListeners = (signal: NodeJS.Signals): boolean =>
-  process.listeners(signal).some((listener) => listener !== noteSignal)
+  process.listeners(signal).some((listener) => !(OURS in listener))
 
 /** The listener runs first and once, so that listeners which count each other do not see it. */
 function joinOtherListeners(): void {
-  for (const signal of SIGNALS.filter(hasOtherListeners))
-    if (!process.listeners(signal).includes(noteSignal)) process.prependOnceListener(signal, noteSignal)
+  for (const signal of SIGNALS.filter(hasOtherListeners)) {
+    const listeners = process.listeners(signal)
+    const at = listeners.indexOf(noteSignal)
+    if (at >= 0 && listeners.slice(0, at).every((listener) => OURS in listener)) continue
+    process.off(signal, noteSignal).prependOnceListener(signal, noteSignal)
+  }
 }
 
 /**

@@ -43,6 +43,36 @@ test('watching for signals does not keep them from ending the process', () => {
   expect(ended).toMatchObject({ stdout: 'false\ntrue\n', signal: 'SIGTERM' })
 })
 
+test.each([
+  [
+    'two copies of the library watch, and the application has removed its listener',
+    `(await import(url + '?copy')).watchStopSignals()
+     const listener = () => {}
+     process.on('SIGTERM', listener)
+     await null
+     process.off('SIGTERM', listener)`,
+  ],
+  [
+    'a listener that counts the others is prepended later',
+    `const other = () => {}
+     process.on('SIGTERM', other)
+     await null
+     process.prependListener('SIGTERM', function counting() {
+       if (process.listenerCount('SIGTERM') > 1) return
+       process.off('SIGTERM', counting).kill(process.pid, 'SIGTERM')
+     })
+     await null
+     process.off('SIGTERM', other)`,
+  ],
+])('SIGTERM ends the process if %s', (_, code) => {
+  const script = `const url = ${JSON.stringify(new URL('../../../src/node/processes/stop-signals.ts', import.meta.url))};
+    (await import(url)).watchStopSignals();
+    ${code}
+    process.kill(process.pid, 'SIGTERM')
+    setTimeout(() => {}, 20_000)`
+  expect(spawnSync(process.execPath, [...WITH_TSX, '--input-type=module', '-e', script]).signal).toBe('SIGTERM')
+})
+
 test('handlers and their programs can print after the reader of the output has gone', async () => {
   const { queue, links } = await owner()
   await queue.configure({ keep: 10 })
