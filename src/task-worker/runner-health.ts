@@ -49,7 +49,7 @@ export class RunnerHealth {
 
   failed(run: FailedRun): Verdict {
     const { name, id, failure, standing = 'once' } = run
-    // A failed setup has no effect on other tasks, and its runner answers them without a download.
+    // A failed setup has no effect on other tasks, and later runs get its error without a download.
     const ifNoEvidence = run.setup === undefined && breaksRunner(failure) ? 'replace' : 'keep'
     if (run.setup !== undefined || isLoadFailure(failure)) {
       this.hasFailedLoad = true

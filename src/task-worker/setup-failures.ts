@@ -32,6 +32,8 @@ interface Failing {
   readonly failedAt: number
 }
 
+const idOf = ({ scope }: SetupRun, key: string): string => `${scope}\n${key}`
+
 export class SetupFailures {
   /** The failing setups by scope and key, the one that has failed most recently last. */
   readonly #all = new Map<string, Failing>()
@@ -41,7 +43,7 @@ export class SetupFailures {
       if (run.beganAt - failedAt < FORGET_AFTER) break
       this.#all.delete(id)
     }
-    const id = `${run.scope}\n${key}`
+    const id = idOf(run, key)
     let failing = this.#all.get(id)
     if (failing === undefined || run.edition > failing.run.edition) {
       failing = { since: failing?.since ?? now, run, failedAt: now }
@@ -52,8 +54,12 @@ export class SetupFailures {
     return { age: now - since, isLasting: first.beganAt - since >= SETUP_PATIENCE, hasTried: first === run }
   }
 
-  /** Records that a run has loaded its values. */
-  clear(scope: string): void {
-    for (const [id, { run }] of this.#all) if (run.scope === scope) this.#all.delete(id)
+  has(run: SetupRun, key: string): boolean {
+    return this.#all.has(idOf(run, key))
+  }
+
+  /** Records that the run has loaded this setup. */
+  clear(run: SetupRun, key: string): void {
+    this.#all.delete(idOf(run, key))
   }
 }

@@ -43,6 +43,6 @@ export const BLAME_MUTANTS: readonly Mutant[] = [
   setup(
     'download-for-each-item',
     'each item loads a failed setup again',
-    edit('setups', 'this.#failed.set(one.id, one)', ''),
+    edit('setups', 'failed.set(one.id, one)', ''),
   ),
 ]

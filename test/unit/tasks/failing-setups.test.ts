@@ -1,6 +1,7 @@
 // Code or a model that does not load is the device's problem.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
+import { TEMP_FOLDER_FULL } from '../../../src/task-model/records/failure.ts'
 import { NonRetryable } from '../../../src/task-model/task-error.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
@@ -139,6 +140,49 @@ test('items fail once the setup has failed for 30 s at every worker, including g
   expect(await tabs.until(job.progress())).toMatchObject({ failed: 0 })
   await tabs.pass(35_000)
   expect(await tabs.until(job.progress())).toMatchObject({ failed: 20 })
+})
+
+test('a task fails although its load takes longer than the backoff of the other worker', async () => {
+  const work = (_: unknown, { setup }: TaskContext) => setup(() => sleep(here.tab.clock, 15_000).then(download))
+  for (const place of ['page', 'Web Worker'] as const) await tabs.work(place, () => ({ work }))
+  const task = await tabs.until(here.queue.add('work', 0))
+  await expect(tabs.until(task.result(), 200_000)).rejects.toThrow('Failed to fetch')
+})
+
+test.each(PLACES.slice(0, 2))('in a %s, a setup that has lacked temporary space is loaded again', async (place) => {
+  problem = Object.assign(new Error('no space'), { name: TEMP_FOLDER_FULL })
+  await tabs.work(place, handlers)
+  const task = await tabs.until(here.queue.add('work', 0))
+  await tabs.pass(500)
+  problem = null
+  expect(await tabs.until(task.result())).toBe(0)
+})
+
+test('a task with a missing model fails although other tasks keep loading theirs', async () => {
+  const work = (key: string, { setup }: TaskContext) => setup(() => key === 'missing' && download(), undefined, { key })
+  for (const place of ['Web Worker', 'Web Worker of a guest'] as const) await tabs.work(place, () => ({ work }))
+  const task = await tabs.until(here.queue.add('work', 'missing'))
+  for (const n of numbers(16)) {
+    await tabs.until(here.queue.addAll([0, 1].map(() => ({ name: 'work', input: `language ${n}` }))))
+    await tabs.pass(5000)
+  }
+  expect(await tabs.until(task.report())).toMatchObject({ state: 'failed' })
+})
+
+test.each(['rejects', 'hangs'])('a load that %s after an uncaught error is not repeated for each item', async (end) => {
+  await tabs.work('Web Worker', (uncaught) => {
+    const load = (): unknown => {
+      uncaught('no backend')
+      if (end === 'rejects') return download()
+      downloads++
+      return new Promise(() => undefined)
+    }
+    return { work: (_, { setup }) => setup(load) }
+  })
+  const job = await map('work', numbers(10))
+  await tabs.pass(50_000)
+  expect(await tabs.until(job.progress())).toMatchObject({ failed: 10 })
+  expect(downloads).toBeLessThanOrEqual(4)
 })
 
 test('a later outage gets its own 30 s', async () => {
