@@ -56,10 +56,6 @@ export function testOptions<C>(
   subjects: Readonly<Record<string, Subject<C>>>,
   inside: (call: (context: C) => unknown) => Promise<unknown>,
 ): void {
-  let warn: ReturnType<typeof captureWarnings>
-  beforeEach(() => {
-    warn = captureWarnings()
-  })
   const outcome = async (call: Subject<C>['calls'][string], options: object): Promise<string> => {
     try {
       await inside((context) => call(options as never, context))
@@ -74,6 +70,10 @@ export function testOptions<C>(
     describe.each(Object.entries(calls).map(([call, run], i) => [call, run, i] as const))(
       `${name}, as %s takes them`,
       (_, call, i) => {
+        let warn: ReturnType<typeof captureWarnings>
+        beforeEach(() => {
+          warn = captureWarnings()
+        })
         test.each(wrong)('%s: %s is refused', async (key, _, value) => {
           const said = await outcome(call, { ...needed, [key as string]: value })
           const path = `BadArguments ${at}${key}`
