@@ -1,5 +1,5 @@
 // Tells our LevelDB files from those of other programs, without opening LevelDB. Opening it renames
-// `LOG`, and deletes every numbered file that it does not need, whoever has written that file.
+// `LOG`, and deletes every numbered file that it does not need, even if another program wrote it.
 import { constants, copyFile, link, readFile, rename, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ifCode, ifMissing, namesIn, peek, warnOfForeign } from '../folders/file-system.ts'

@@ -50,7 +50,11 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
       seen[fails ? 'failedLoads' : 'loads']++
       if (fails) throw new Error('no available backend')
     }
-    const load = (): Promise<void> => (isInRunner ? (loading ??= download()) : download())
+    const load = (): Promise<void> => {
+      if (!isInRunner) return download()
+      loading ??= download()
+      return loading
+    }
     const work = async (n: number, { setup }: TaskContext): Promise<number> => {
       await setup(load)
       if (plan.duration > 0) await sleep(tab.clock, plan.duration)
