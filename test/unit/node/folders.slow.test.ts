@@ -196,39 +196,42 @@ describe.each(RELEASES)('a folder of release %s opens whole, where it is', (rele
     await inBothStates(data, [''], expectNode)
   })
 
-  test.runIf(release >= '0.2')('of signal --data', async () => {
-    const top = folder()
-    const command = start(['signal', ...LISTEN, '--data', top, '--first-start'], options)
-    const topic = await found(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
-    command.kill('SIGTERM')
-    await command.exit
-    await inBothStates(top, [''], async (data) => expectFounded((await serve({ data })).url, topic))
-  })
+  if (release >= '0.2')
+    test('of signal --data', async () => {
+      const top = folder()
+      const command = start(['signal', ...LISTEN, '--data', top, '--first-start'], options)
+      const topic = await found(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
+      command.kill('SIGTERM')
+      await command.exit
+      await inBothStates(top, [''], async (data) => expectFounded((await serve({ data })).url, topic))
+    })
 
-  test.runIf(release >= '0.3')('of signal --keep, and of its backup', async () => {
-    const [top, backup] = [folder(), folder()]
-    const command = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
-    const log = await writeLog(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
-    command.kill('SIGTERM')
-    await command.exit
-    const hasBackup = release >= '0.4'
-    if (hasBackup) expect(await start(['backup', top, backup], options).exit).toEqual([0, null])
-    for (const path of hasBackup ? [top, backup] : [top])
-      await inBothStates(path, ['logs', 'founded'], (keep) => expectLog({ keep }, log))
-  })
+  if (release >= '0.3')
+    test('of signal --keep, and of its backup', async () => {
+      const [top, backup] = [folder(), folder()]
+      const command = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
+      const log = await writeLog(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
+      command.kill('SIGTERM')
+      await command.exit
+      const hasBackup = release >= '0.4'
+      if (hasBackup) expect(await start(['backup', top, backup], options).exit).toEqual([0, null])
+      for (const path of hasBackup ? [top, backup] : [top])
+        await inBothStates(path, ['logs', 'founded'], (keep) => expectLog({ keep }, log))
+    })
 
-  test.runIf(release >= '0.3')('that a gateway and a signaling server share', async () => {
-    const top = folder()
-    const server = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
-    const log = await writeLog(`ws://127.0.0.1:${await server.waitFor(PORT)}`)
-    const gateway = start(['gateway', ...LISTEN, '--data', top], options)
-    await writeNode(gateway, options)
-    server.kill('SIGTERM')
-    await Promise.all([server.exit, kill(gateway)])
-    await inBothStates(
-      top,
-      ['', 'logs'],
-      async (path) => void (await Promise.all([expectNode(path), expectLog({ keep: path }, log)])),
-    )
-  })
+  if (release >= '0.3')
+    test('that a gateway and a signaling server share', async () => {
+      const top = folder()
+      const server = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
+      const log = await writeLog(`ws://127.0.0.1:${await server.waitFor(PORT)}`)
+      const gateway = start(['gateway', ...LISTEN, '--data', top], options)
+      await writeNode(gateway, options)
+      server.kill('SIGTERM')
+      await Promise.all([server.exit, kill(gateway)])
+      await inBothStates(
+        top,
+        ['', 'logs'],
+        async (path) => void (await Promise.all([expectNode(path), expectLog({ keep: path }, log)])),
+      )
+    })
 })

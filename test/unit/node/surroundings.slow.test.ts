@@ -96,9 +96,9 @@ test('a slow reader gets all output of a child that has been killed since', asyn
 
 /** Gives a command a temporary folder of 6 MB, in a mount namespace of its own. */
 const SMALL_TEMP = ['unshare', '-rm', 'sh', '-c', 'mount -t tmpfs -o size=6m tmpfs "$TMPDIR" && exec "$@"', 'sh']
-const canMount = spawnSync('unshare', ['-rm', 'true']).status === 0
 
-test.runIf(canMount)('finished tasks leave room for the next, and a task without room is passed on', async () => {
+test('finished tasks leave room for the next, and a task without room is passed on', async () => {
+  expect(spawnSync('unshare', ['-rm', 'true']).status, 'Install util-linux, and allow user namespaces.').toBe(0)
   const { queue, links } = await owner()
   const env = { TABKEEPER_LINK: links.member, TMPDIR: folder(), TSX_DISABLE_CACHE: '1' }
   const command = workWith({ env, through: SMALL_TEMP }, MODULE, '--data', folder(), '--slots', '1')

@@ -5,10 +5,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { blocksOf } from '../../fixtures/documents.ts'
 
-const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0
-
-test.runIf(hasSystemd)("systemd accepts the guide's unit without a warning", () => {
-  const [unit = ''] = blocksOf('test/unit/node/service-unit.test.ts', 'docs/guides/node-devices.md', 1)
+test("systemd accepts the guide's unit without a warning", () => {
+  expect(spawnSync('systemd-analyze', ['--version']).status, 'Install the Debian package systemd.').toBe(0)
+  const [unit = ''] = blocksOf('test/unit/node/service-unit.slow.test.ts', 'docs/guides/node-devices.md', 1)
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-test-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const path = join(folder, 'tabkeeper.service')
