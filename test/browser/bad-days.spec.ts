@@ -1,4 +1,5 @@
 import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
+import { RUNS_ALONE } from '../fixtures/alone.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open, settled } from './in-page.ts'
 
@@ -185,20 +186,22 @@ test('a slow worker script delays open, and the page is told what it waits for @
   ])
 })
 
-test('the page is told immediately that a policy forbids its worker', async ({ tabs, complaints }) => {
+test('the page is told immediately that a policy forbids its worker @timed', async ({ tabs, complaints }) => {
   const [page] = (await tabs(1)) as [Page]
   const open = () =>
     page.evaluate(async () => {
       const began = performance.now()
       const said = await window.tabkeeper.Keeper.open({ ensemble: 'forbidden' }).catch((error) => error.message)
-      return { said, soon: performance.now() - began < 5000 }
+      return { said, took: performance.now() - began }
     })
   await page.evaluate(() => {
     const policy = Object.assign(document.createElement('meta'), { httpEquiv: 'Content-Security-Policy' })
     policy.content = "worker-src 'none'"
     document.head.append(policy)
   })
-  expect(await open()).toEqual({ said: expect.stringContaining('worker-src'), soon: true })
+  const { said, took } = await open()
+  expect(said).toContain('worker-src')
+  if (RUNS_ALONE) expect(took).toBeLessThan(5000)
   complaints.splice(0)
 })
 

@@ -97,7 +97,7 @@ for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
     expect(blocks).toEqual([])
   })
 
-test('other pages are told, and a device keeps its files and tokens through two changes @slow', async ({
+test('other pages are told, and a device keeps its files and tokens through two changes', async ({
   tabs,
   browsers,
   host,

@@ -114,9 +114,7 @@ for (const [build, path] of [
   })
 }
 
-test('a page of the first release leaves logs with journals as they are, and nothing is lost @slow', async ({
-  profile,
-}) => {
+test('a page of the first release leaves logs with journals as they are, and nothing is lost', async ({ profile }) => {
   const pages = await journaled(profile, 'journal')
   const identities = await Promise.all(
     pages.map((page) => page.evaluate(async () => (await window.keeper.inspect()).ensembleId)),

@@ -264,7 +264,7 @@ test('quick back and forward: the keeper reopens with the same replica and sessi
   expect(again.incarnation).toBeGreaterThan(incarnation)
 })
 
-test('a page that comes back after a sign-out in another tab closes its keeper @whole-browser @slow', async () => {
+test('a page that comes back after a sign-out in another tab closes its keeper @whole-browser', async () => {
   const [tab] = (await voters(puppets, 'signed out', 1, 20_000, { offline: true })) as [Puppet]
   const other = await puppets.open()
   await noteReturns(tab)

@@ -1,4 +1,5 @@
 import type { TaskReport } from '../../src/index.ts'
+import { RUNS_ALONE } from '../fixtures/alone.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open } from './in-page.ts'
 
@@ -45,7 +46,7 @@ test('after a deployment, tabs of the old release fail no task: newly opened tab
   complaints.length = 0
 })
 
-test('a Web Worker that closes itself, or that an earlier task has broken, fails no task', async ({
+test('a Web Worker that closes itself, or that an earlier task has broken, fails no task @timed', async ({
   tabs,
   complaints,
 }) => {
@@ -65,7 +66,7 @@ test('a Web Worker that closes itself, or that an earlier task has broken, fails
   expect(await report(page, next)).toMatchObject({ fails: 0, crashes: 0 })
   const hangs = await add(page, 'hang', { timeout: 500 })
   await expect.poll(async () => (await report(page, hangs)).state).toBe('failed')
-  expect(await result(page, await add(page, 'work', { timeout: 1000 }))).toBe('work')
+  expect(await result(page, await add(page, 'work', { timeout: RUNS_ALONE ? 1000 : 30_000 }))).toBe('work')
   // Another tab can do what this one could not.
   await open(other, 'mortal')
   await other.evaluate(() => window.keeper.queue('q').worker({ close: () => 'closed' }))

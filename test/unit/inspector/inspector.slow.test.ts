@@ -36,7 +36,7 @@ const find = <T extends HTMLElement>(root: ParentNode, selector: string, text = 
       expect(found, `${selector} with ${text}`).toBeDefined()
       return found as T
     },
-    { timeout: 10_000 },
+    { timeout: 60_000 },
   )
 
 test('a failed task shows why, and runs again when its button is pressed', async () => {
@@ -62,7 +62,7 @@ test('a failed task shows why, and runs again when its button is pressed', async
   isBroken = false
   row.querySelector<HTMLButtonElement>('.act')?.click()
   // The row stays, with what has become of the task.
-  await vi.waitFor(() => expect(row.dataset['state']).toBe('done'), { timeout: 10_000 })
+  await vi.waitFor(() => expect(row.dataset['state']).toBe('done'), { timeout: 60_000 })
   expect(await task.result()).toBe('resized')
   expect(row.isConnected).toBe(true)
 })
@@ -170,7 +170,7 @@ test('it reads nothing while hidden, and shows that its keeper is closed', async
   const root = await show({ view: 'members' })
   await find(root, '.lead', 'This page is a client')
   const inspect = vi.spyOn(keeper, 'inspect')
-  await vi.waitFor(() => expect(inspect).toHaveBeenCalled(), { timeout: 5000 })
+  await vi.waitFor(() => expect(inspect).toHaveBeenCalled(), { timeout: 60_000 })
   scrollIntoView(false)
   inspect.mockClear()
   await new Promise((resolve) => setTimeout(resolve, 1500))

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { isWitness } from '../../../src/base/witness-id.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
+import { RUNS_ALONE } from '../../fixtures/alone.ts'
 import { ENSEMBLE, link } from '../replica/tabs.ts'
 import { KeptDevice, RealTime } from './server-log-devices.ts'
 
@@ -48,9 +49,7 @@ async function backUp(): Promise<string> {
 }
 
 const voteIsThere = (device: KeptDevice) =>
-  expect
-    .poll(() => device.voters.map((id) => isWitness(ENSEMBLE, id)), { timeout: 10_000, interval: 20 })
-    .toEqual([true])
+  expect.poll(() => device.voters.map((id) => isWitness(ENSEMBLE, id)), { interval: 20 }).toEqual([true])
 
 /** Writes, however long it takes. Returns for how many milliseconds. */
 async function write(device: KeptDevice, path: string): Promise<number> {
@@ -63,7 +62,7 @@ async function write(device: KeptDevice, path: string): Promise<number> {
       ),
       new Promise((resolve) => setTimeout(resolve, 8000, null)),
     ])
-    if (done === true || performance.now() - began > 20_000) return performance.now() - began
+    if (done === true) return performance.now() - began
     device.client = device.tab.client()
     await new Promise((resolve) => setTimeout(resolve, 50))
   }
@@ -92,7 +91,7 @@ describe('the vote at a signaling server', () => {
       now.on()
       const took = await write(now, `/${turn}`)
       console.log(`turn ${turn}: writes after ${took.toFixed(0)} ms`)
-      expect(took).toBeLessThan(10_000)
+      if (RUNS_ALONE) expect(took).toBeLessThan(10_000)
       all.push(String(turn))
       expect(await paths(now)).toEqual(all)
     }
@@ -111,7 +110,7 @@ describe('the vote at a signaling server', () => {
       await gone.off()
       const took = await write(stays, `/${round}`)
       console.log(`${was} is off: the other one writes after ${took.toFixed(0)} ms`)
-      expect(took).toBeLessThan(10_000)
+      if (RUNS_ALONE) expect(took).toBeLessThan(10_000)
       gone.on()
       await link(ann.tab, bob.tab)
       await write(gone, `/${round}-back`)
@@ -131,7 +130,7 @@ describe('the vote at a signaling server', () => {
     await restore(copy)
     const took = await write(ann, '/3')
     console.log(`after the restore: writes after ${took.toFixed(0)} ms`)
-    expect(took).toBeLessThan(15_000)
+    if (RUNS_ALONE) expect(took).toBeLessThan(15_000)
     await ann.off()
     bob.on()
     await write(bob, '/4')

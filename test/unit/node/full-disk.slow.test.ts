@@ -23,9 +23,7 @@ test('a page is notified when the disk of a voting server is full, and writes re
   try {
     await ann.client.create('/before')
     ann.moves = true
-    await expect
-      .poll(() => ann.voters.map((id) => isWitness(ENSEMBLE, id)), { timeout: 10_000, interval: 20 })
-      .toEqual([true])
+    await expect.poll(() => ann.voters.map((id) => isWitness(ENSEMBLE, id)), { interval: 20 }).toEqual([true])
     vi.spyOn(logs.db, 'batch').mockImplementation((() => ({
       put: () => undefined,
       del: () => undefined,
@@ -35,9 +33,9 @@ test('a page is notified when the disk of a voting server is full, and writes re
       () => true,
       () => false,
     )
-    await expect.poll(() => ann.tab.notices, { timeout: 10_000 }).toContain('refused: failed')
+    await expect.poll(() => ann.tab.notices).toContain('refused: failed')
     // The server has opened its folder again by then: see FolderStore.
-    await expect.poll(() => ann.tab.notices, { timeout: 20_000 }).toContain('refused: null')
+    await expect.poll(() => ann.tab.notices).toContain('refused: null')
     await written
     const client = ann.tab.client()
     await client.create('/after')

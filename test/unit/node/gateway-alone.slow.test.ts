@@ -58,7 +58,7 @@ test('the directory of a member is refused without `ensemble`, because the gatew
     notice: (text) => notices.push(text),
   })
   try {
-    await expect.poll(() => notices, { timeout: 20_000 }).toContainEqual(expect.stringMatching(/^NoQuorum: /))
+    await expect.poll(() => notices).toContainEqual(expect.stringMatching(/^NoQuorum: /))
   } finally {
     await gateway.close()
   }

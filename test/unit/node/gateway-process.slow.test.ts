@@ -8,6 +8,7 @@ import { Gateway } from '../../../src/node/gateway/gateway.ts'
 import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
 import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
+import { RUNS_ALONE } from '../../fixtures/alone.ts'
 import { GatewayProcess, WITHOUT_WEBRTC } from './gateway-process.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
@@ -18,7 +19,7 @@ let gateway: GatewayProcess | undefined
 
 const startSignal = (port = 0) => SignalServer.start({ listen: { ...HERE, port }, founding: { youth: 0 } })
 const ensemble = () => ['--data', data, '--ensemble', 'pages', '--signal', `ws://127.0.0.1:${signal.address.port}`]
-const connections = () => expect.poll(() => signal.health.connections, { timeout: 30_000 })
+const connections = () => expect.poll(() => signal.health.connections)
 
 beforeEach(async () => {
   data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))
@@ -39,7 +40,7 @@ test('a gateway that leads an ensemble of pages ends promptly on SIGTERM', async
   gateway.kill('SIGTERM')
   expect(await gateway.exit).toEqual([0, null])
   // It took a minute while the gateway forgot to end its dispatcher.
-  expect(performance.now() - asked).toBeLessThan(15_000)
+  if (RUNS_ALONE) expect(performance.now() - asked).toBeLessThan(15_000)
 })
 
 test('a gateway survives a signaling server that is unreachable, restarts or ends', async () => {

@@ -57,7 +57,7 @@ test('a member can join the combined signaling server and gateway of docs/guides
       data,
       ensemble: { name: 'shared', secret: 'open sesame', signal: [`ws://127.0.0.1:${port}`] },
     })
-    await expect.poll(async () => (await member.inspect()).serving, { timeout: 30_000 }).toBe(true)
+    await expect.poll(async () => (await member.inspect()).serving).toBe(true)
     await member.close()
     rmSync(data, { recursive: true, force: true })
   })

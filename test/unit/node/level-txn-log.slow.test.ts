@@ -153,6 +153,6 @@ it('a log frees the disk space of the entries that a snapshot has replaced', asy
   expect(before).toBeGreaterThan(25_000_000)
   const chunks = Array.from({ length: 50 }, value)
   expect(await log.saveSnapshot(makeZxid(1, 500), null, chunks, makeZxid(1, 500))).toBe(50)
-  await expect.poll(async () => (await log.usage()).bytes, { timeout: 20_000 }).toBeLessThan(10_000_000)
+  await expect.poll(async () => (await log.usage()).bytes).toBeLessThan(10_000_000)
   await log.close()
 })

@@ -139,7 +139,7 @@ describe('the log store of a signaling server', () => {
     expect(await append(logs, block(1))).toBe('failed')
     expect(await numbers(logs)).toEqual([0])
     // What the disk has not taken is forgotten.
-    await expect.poll(() => append(logs, block(1)), { timeout: 10_000, interval: 500 }).toBeNull()
+    await expect.poll(() => append(logs, block(1)), { interval: 500 }).toBeNull()
     expect(await numbers(logs)).toEqual([0, 1])
     expect(logs.get(id)).toMatchObject({ next: 2, bytes: 64 })
     vi.restoreAllMocks()

@@ -151,9 +151,9 @@ describe('frames', () => {
     // test can only make it longer.
     const begin = performance.now()
     for (let i = 0; i < 8; i++) pipe.send(frame)
-    await expect.poll(() => bytes, { timeout: 25_000 }).toBe(8 * frame.length)
+    await expect.poll(() => bytes).toBe(8 * frame.length)
     pipe.send(frame)
-    await expect.poll(() => bytes, { timeout: 25_000 }).toBe(9 * frame.length)
+    await expect.poll(() => bytes).toBe(9 * frame.length)
     expect(performance.now() - begin).toBeGreaterThan(300)
   })
 
@@ -175,7 +175,7 @@ describe('frames', () => {
       bytes += chunk.length
     })
     server.resume()
-    await expect.poll(() => bytes, { timeout: 25_000 }).toBe(sent * frame.length)
+    await expect.poll(() => bytes).toBe(sent * frame.length)
   })
 })
 
@@ -249,7 +249,7 @@ describe('the proxy admits connections', () => {
     expect((await Promise.all(answers)).sort()).toEqual([...Array(2).fill('101'), ...Array(8).fill('429')])
     // Connections that do not answer the close frame are cut off.
     for (const socket of flood) socket.resume()
-    await expect.poll(() => flood.every(({ closed }) => closed), { timeout: 25_000 }).toBe(true)
+    await expect.poll(() => flood.every(({ closed }) => closed)).toBe(true)
   })
 
   test('and a client without a session reports a refusal as its end', async () => {

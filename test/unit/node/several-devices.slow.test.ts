@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Keeper, KeeperOpenOptions, OwnCopy, TaskType } from '../../../src/index.ts'
 import { Gateway } from '../../../src/node/index.ts'
+import { RUNS_ALONE } from '../../fixtures/alone.ts'
 import { childrenOf, Device, HERE, SECRET, Server, settled, write } from './networked-devices.ts'
 import { closedLater, folder } from './node-devices.ts'
 
@@ -197,7 +198,9 @@ describe.each([
     await expect(keeper.create('/too-soon', '', { signal: AbortSignal.timeout(WATCHED_MS) })).rejects.toThrow()
     expect((await keeper.getChildren('/')).children).toContain('before')
     const second = await startGateway(server, data)
+    const began = performance.now()
     await write(keeper, '/after')
+    if (RUNS_ALONE) expect(performance.now() - began).toBeLessThan(15_000)
     await keeper.close()
     await sleep(WATCHED_MS)
     expect(await second.inspect()).toMatchObject({ role: 'leading', serving: true })

@@ -43,7 +43,7 @@ test('STUN is answered at the announced port, at a limited rate', async () => {
     for (let i = 0; i < 100; i++) socket.send(REQUEST, port, listen.host)
     return server.health.refusals['stunRate']
   }
-  await expect.poll(dropped, { timeout: 20_000 }).toBeGreaterThan(1)
+  await expect.poll(dropped).toBeGreaterThan(1)
   expect(notices).toEqual([expect.stringContaining('Too many STUN')])
 })
 
@@ -53,7 +53,7 @@ test('a busy STUN port is a warning, and is taken over when it is free', async (
   const { ask, notices } = await start({ stun: { ...listen, port } })
   expect([await ask(), notices]).toMatchObject([{ stunPort: port }, [expect.stringContaining('EADDRINUSE')]])
   await first.server.close()
-  await expect.poll(() => notices[1], { timeout: 20_000 }).toContain('now answers')
+  await expect.poll(() => notices[1]).toContain('now answers')
 }, 30_000)
 
 test('TURN credentials expire, and beyond their rate a page gets only STUN', async () => {

@@ -111,7 +111,7 @@ test('a full disk fails the health check, and the server recovers once there is 
   expect([(await get('/health')).status, (await get('/signal/health')).status]).toEqual([503, 503])
   const metrics = await (await get('/signal/metrics')).text()
   expect(metrics).toMatch(/^tabkeeper_healthy 0$.*^tabkeeper_refusals_total\{cause="storeFailed"\} 2$/ms)
-  await expect.poll(async () => (await get('/health')).status, { timeout: 20_000 }).toBe(200)
+  await expect.poll(async () => (await get('/health')).status).toBe(200)
   expect(await found(url)).toMatchObject({ type: 'grant' })
   expect(notices.map((one) => one.split(':')[0])).toEqual([
     ...Array(2).fill('StorageFailed'),

@@ -351,7 +351,7 @@ describe('a signaling server', () => {
         stream.on('data', (chunk) => {
           output += chunk
         })
-      await expect.poll(() => output, { timeout: 25_000 }).toMatch(expected)
+      await expect.poll(() => output).toMatch(expected)
     },
     30_000,
   )

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import WebSocket from 'ws'
 import type { Keeper, KeeperOpenOptions } from '../../../src/index.ts'
+import { RUNS_ALONE } from '../../fixtures/alone.ts'
 import { hostileServer } from './hostile-server.ts'
 import { childrenOf, Device, SECRET, Server, settled } from './networked-devices.ts'
 import { closedLater, device } from './node-devices.ts'
@@ -73,7 +74,8 @@ test('two first keepers and two servers create one ensemble', async () => {
 test('a keeper is gone before it uses its permission to create the ensemble: the next one creates it', async () => {
   const server = await Server.start({ founding: { youth: 0, lease: 6000 } })
   const first = await Device.at(server)
-  // The permission is still on its way when the connection is cut.
+  // The permission is still on its way when the connection is cut: the poll and the relay share one
+  // event loop, so the poll's shorter timer fires first on any machine.
   first.network.delay = 200
   const gone = new AbortController()
   const opening = first.open({ signal: gone.signal })
@@ -81,7 +83,10 @@ test('a keeper is gone before it uses its permission to create the ensemble: the
   first.disconnect()
   gone.abort()
   await expect(opening).rejects.toMatchObject({ code: 'Aborted' })
-  await (await (await Device.at(server)).open()).create('/created')
+  const began = performance.now()
+  const next = await (await Device.at(server)).open()
+  if (RUNS_ALONE) expect(performance.now() - began).toBeLessThan(20_000)
+  await next.create('/created')
   expect(server.health.granted).toBe(2)
 })
 

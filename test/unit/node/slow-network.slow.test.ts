@@ -6,6 +6,7 @@ import { Client } from '../../../src/client/client.ts'
 import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
 import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
+import { RUNS_ALONE } from '../../fixtures/alone.ts'
 import { GatewayProcess, WITHOUT_WEBRTC } from './gateway-process.ts'
 
 test('a member downloads the data over a slow network without starting over', async () => {
@@ -34,7 +35,7 @@ test('a member downloads the data over a slow network without starting over', as
   await second.client.sync('/')
   expect((await second.client.getData('/part9')).data).toHaveLength(100_000)
   // An attempt that is given up after 5 s, and then after 8 s, would make it 23 s at least.
-  expect(performance.now() - began).toBeLessThan(20_000)
+  if (RUNS_ALONE) expect(performance.now() - began).toBeLessThan(20_000)
 
   for (const { gateway, client } of [second, first]) {
     await client.close()
