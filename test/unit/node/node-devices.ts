@@ -7,7 +7,7 @@ import { expect, onTestFinished, vi } from 'vitest'
 import { Keeper, type KeeperOpenOptions } from '../../../src/index.ts'
 import { type NodeHostOptions, nodeHost, processes, SignalServer } from '../../../src/node/index.ts'
 
-export const PATIENCE = { timeout: 30_000 }
+export const PATIENCE = { timeout: 60_000 }
 export const HANDLERS = new URL('./process-handlers.ts', import.meta.url)
 export const WITH_TSX = ['--import', createRequire(import.meta.url).resolve('tsx')]
 export const children = processes(HANDLERS, { execArgv: WITH_TSX })

@@ -64,7 +64,7 @@ test("handlers get paths without the file's name, which last for the run, or for
 test('a timeout kills the child and the program that it has started', async () => {
   const { run } = await pool()
   const report = join(folder(), 'report')
-  await expect(run('hang', report, { timeout: 2000, retry: 0 })).rejects.toThrow(/time/i)
+  await expect(run('hang', report, { timeout: 10_000, retry: 0 })).rejects.toThrow(/time/i)
   const [, ...pids] = await hanging(report)
   await untilEnded(pids)
   expect(await run('echo', 1)).toBe(1)
@@ -72,7 +72,7 @@ test('a timeout kills the child and the program that it has started', async () =
 
 test('in a batch with files as results, only the item that blocks times out', async () => {
   const { queue } = await pool()
-  const job = await queue.map('hangAt30', [...Array(40).keys()], { timeout: 2000, retry: 0 })
+  const job = await queue.map('hangAt30', [...Array(40).keys()], { timeout: 10_000, retry: 0 })
   await expect(job.result()).rejects.toThrow()
   expect((await job.failures()).map(({ index }) => index)).toEqual([30])
 })

@@ -179,9 +179,7 @@ describe('a store that lies directly in a folder', () => {
 
     const queue = (await device({}, { data })).queue('q')
     await (await queue.add('none', new Blob(['starts the collection']))).cancel()
-    await expect
-      .poll(() => readdirSync(files).filter((name) => /^(aa|bb|cc)(\.|$)/.test(name)), { timeout: 25_000 })
-      .toEqual([])
+    await expect.poll(() => readdirSync(files).filter((name) => /^(aa|bb|cc)(\.|$)/.test(name))).toEqual([])
     expect(contentsOf(files)).toMatchObject(before)
     expect(warnings.mock.calls.flat()).toEqual([expect.stringMatching(/"holiday.mp4".*left alone/)])
   }, 30_000)

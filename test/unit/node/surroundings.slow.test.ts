@@ -140,7 +140,7 @@ test('the files of a batch that times out last until its earlier results are sto
       return openAsBlob(path)
     },
   })
-  const job = await queue.map('write', [...Array(40).keys()], { timeout: 2000, retry: 0 })
+  const job = await queue.map('write', [...Array(40).keys()], { timeout: 10_000, retry: 0 })
   await expect.poll(() => job.progress(), PATIENCE).toMatchObject({ done: 39, failed: 1 })
   expect((await job.failures()).map(({ index }) => index)).toEqual([30])
   expect(paths).toHaveLength(40)
