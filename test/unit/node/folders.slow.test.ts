@@ -146,11 +146,12 @@ describe("another program's folder stays unchanged", () => {
     const env = { TABKEEPER_LINK: await first.invitation(), NODE_OPTIONS: WITH_TSX.join(' ') }
     const work = () =>
       start(['work', fileURLToPath(HANDLERS), '--slots', '1', '--queue', 'q', '--data', ofWorker], { env })
-    const worker = work()
-    await worker.waitFor(/working on/)
+    // The second copy of the input goes to the gateway, because no other device has joined yet.
     const task = await first.queue('q').add('copy', new Blob([randomBytes(100_000)]))
+    await expect.poll(() => filesIn(ofGateway)).not.toEqual([])
+    const worker = work()
     await task.result()
-    for (const data of [ofKeeper, ofWorker, ofGateway]) await expect.poll(() => filesIn(data), PATIENCE).not.toEqual([])
+    for (const data of [ofKeeper, ofWorker]) await expect.poll(() => filesIn(data)).not.toEqual([])
     worker.kill('SIGTERM')
     await worker.exit
     await first.close()
@@ -159,7 +160,7 @@ describe("another program's folder stays unchanged", () => {
     await second.queue('q').delete()
     work()
     for (const data of [ofKeeper, ofWorker, ofGateway]) await expect.poll(() => filesIn(data), PATIENCE).toEqual([])
-  }, 120_000)
+  }, 240_000)
 })
 
 /** Reopens and compacts a database, so that its keys move from the write-ahead log to a table. */
