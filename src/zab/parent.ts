@@ -17,6 +17,7 @@ import { isVoter } from './membership.ts'
 import type { Notification, Ping, Redirect } from './messages.ts'
 import { type Following, type Leading, type Looking, mark, nextRandom, type Peer } from './peer.ts'
 import { startFollowing, stepDown } from './roles.ts'
+import { votesAtServer } from './witness.ts'
 
 /** The maximum number of replicas listed in one Redirect or Ping. */
 const NAMED_MAX = 16
@@ -76,15 +77,23 @@ export const needsObservers = (peer: Peer, role: Leading): boolean => 1 + role.l
  * During `keeper.reconfig`, these are the requested voters that do not follow it yet. If no change
  * of voters is in progress, it asks at most one replica, from a browser in which it has no learner.
  * It does so while it and its learners are in fewer browsers than the desired number of voters,
- * because all tabs of one browser may close together.
+ * because all tabs of one browser may close together. While the witness has the vote, it asks only
+ * a gateway.
  */
 export function observersToCall(peer: Peer, role: Leading): readonly ReplicaId[] {
   const { voterChange, learners } = role
-  if (voterChange === null) return fromOtherBrowser(peer, role)
+  if (voterChange === null)
+    return votesAtServer(configOf(peer.history)) ? gatewayToCall(peer, role) : fromOtherBrowser(peer, role)
   // A change without a `tag` was not requested by `keeper.reconfig`. The leader began it, and chose
   // the voters among its own learners.
   if (voterChange.tag === null) return []
   return voterChange.voters.filter((id) => id !== peer.options.id && !learners.has(id)).slice(0, NAMED_MAX)
+}
+
+/** The witness keeps the only vote until a gateway follows the leader directly. */
+function gatewayToCall({ links }: Peer, { learners }: Leading): readonly ReplicaId[] {
+  for (const [id, { about }] of links) if (about.lasting === true && !learners.has(id)) return [id]
+  return []
 }
 
 function fromOtherBrowser({ links, options }: Peer, { learners }: Leading): readonly ReplicaId[] {

@@ -19,6 +19,7 @@ import { type Following, type Leading, mark, type Peer, sendToLeader } from './p
 import { hasQuorum, quorumConfig } from './quorum.ts'
 import { relaySyncReply } from './relay.ts'
 import { RELAYED_TAGS } from './relay-state.ts'
+import { votesAtServer } from './witness.ts'
 
 /** 1. A client of this replica asks for a sync. */
 export function onSyncRequested(peer: Peer, tag: number, orders: Order[]): void {
@@ -62,7 +63,8 @@ export function pingAll(peer: Peer, role: Leading, orders: Order[]): void {
   for (const learner of role.learners.values()) {
     const { nonce, mode } = learner
     const ping: Ping = { kind: 'ping', nonce, token: role.token, committed: peer.committed, wanted }
-    const names = named.length > 0 && mode === 'follower'
+    // While the witness has the only vote, every relay is an observer.
+    const names = named.length > 0 && (mode === 'follower' || votesAtServer(quorumConfig(peer)))
     sendToLearner(learner, names ? { ...ping, named } : ping, orders)
   }
 }

@@ -93,7 +93,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
    * `target`, `history`, `room` (of a leader, and also of a relay unless there is `relayed`),
    * `format`. `empty`: without a log; `adopted`: run for a dead tab; `phone`: on a
    * phone; `browser`: the browser that they share (default: each has its own); `keeps`: the only
-   * vote stays in its browser; `witness`: the voter that a server keeps.
+   * vote stays in its browser; `witness`: the voter that a server keeps; `gateway`: in a server
+   * process.
    */
   peers: (stage, words, options) => {
     const peers = words.filter((word) => /^\d/.test(word)).map(id)
@@ -110,6 +111,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
           historyEntriesMax: Number(options.get('history') ?? 1000),
           adopted: words.includes('adopted'),
           witness: words.includes('witness'),
+          lasting: words.includes('gateway'),
           phone: words.includes('phone'),
           browser: options.get('browser') ?? `browser ${one}`,
           keepVote: words.includes('keeps'),

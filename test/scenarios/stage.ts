@@ -28,6 +28,8 @@ export interface ActorOptions {
   readonly keepVote: boolean
   /** It is the voter that a signaling server keeps. */
   readonly witness: boolean
+  /** It is a gateway. */
+  readonly lasting?: boolean
 }
 
 /** One peer, its disk, and what it has applied. */
@@ -99,6 +101,7 @@ export class Stage {
         adopted,
         keepVote,
         witness: actor.options.witness,
+        lasting: actor.options.lasting === true,
         format: actor.format,
         voters: target,
         timing: TIMES,
@@ -211,6 +214,7 @@ export class Stage {
         format,
         adopted: options.adopted,
         phone: options.phone,
+        lasting: options.lasting === true,
       }
       this.turn(this.actor(id), [{ kind: 'linkOpened', peer: other, link, about }])
     }
