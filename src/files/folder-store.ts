@@ -66,6 +66,15 @@ const FLUSH_EVERY = 8
 const lengthOf = (size: number): number => size + pieceCount(size) * DIGEST_BYTES
 
 /**
+ * A file that another tab has open for writing is read through a snapshot, which that tab's next
+ * write makes unreadable. This returns null for that error, and throws any other.
+ */
+function unlessBeingWritten(error: unknown): null {
+  if ((error as { readonly name?: unknown }).name === 'NotReadableError') return null
+  throw error
+}
+
+/**
  * A FileStore that stores each file in a folder, under its id. Files are written and read in
  * *pieces* of a fixed size, each with a SHA-256 digest. A *draft* is a file that is still being
  * written.
@@ -84,7 +93,8 @@ export class FolderStore implements FileStore {
     const file = await this.#folder.find(id)
     const length = file?.size ?? 0
     if (file === null || length < TAIL_BYTES) return null
-    const tail = await file.read(length - TAIL_BYTES, length)
+    const tail = await file.read(length - TAIL_BYTES, length).catch(unlessBeingWritten)
+    if (tail === null) return null
     const size = Number(new DataView(tail.buffer).getBigUint64(0))
     if (!equalBytes(tail.subarray(8), END) || length !== lengthOf(size) + TAIL_BYTES) return null
     return {
