@@ -11,16 +11,32 @@ export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top),
 
 /** The manual's table of contents: its sections with their documents, in the order of reading. */
 export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
-  Start: ['README.md', ...guides('tutorial', 'concepts', 'deployment'), 'examples/README.md'],
+  Start: ['README.md', ...guides('tutorial', 'concepts'), 'examples/README.md'],
   Work: guides('tasks', 'jobs', 'files', 'outbox', 'schedules', 'guests'),
-  Coordination: guides('data', 'recipes', 'talking'),
-  Devices: guides('signaling', 'offline', 'hosting', 'turn', 'thin-clients', 'node-devices', 'node', 'security'),
-  'In your application': guides('frameworks', 'react', 'places', 'testing', 'inspector'),
-  Reference: [...guides('limits', 'errors', 'waiting', 'disasters', 'upgrading'), 'docs/benchmarks.md'],
+  Coordination: guides('data', 'recipes', 'channels'),
+  Devices: guides('devices', 'offline', 'hosting', 'thin-clients', 'node-devices', 'gateways', 'security'),
+  'In your application': guides('frameworks', 'react', 'testing', 'inspector'),
+  Reference: [
+    ...guides('task-reference', 'cli', 'limits', 'troubleshooting', 'disasters', 'upgrading'),
+    'docs/benchmarks.md',
+  ],
   Internals: [
     ...['architecture', 'protocol', 'decisions/README', 'testing', 'simulation'].map((name) => `docs/${name}.md`),
     ...['promises', 'known-bugs', 'dependencies', 'demo'].map((name) => `docs/${name}.md`),
     'CONTRIBUTING.md',
     'SECURITY.md',
   ],
+}
+
+/** The guides of earlier releases that have another name now, each with the guide that has its text. */
+export const MOVED_GUIDES: Readonly<Record<string, string>> = {
+  deployment: 'devices#choose-a-deployment',
+  errors: 'troubleshooting#errors',
+  node: 'gateways',
+  places: 'frameworks#where-a-keeper-can-be-opened',
+  signaling: 'devices',
+  talking: 'channels',
+  turn: 'hosting#turn-servers',
+  waiting: 'troubleshooting',
+  'web-locks': 'recipes#locks',
 }

@@ -6,7 +6,7 @@ import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
-const [example = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/signaling.md', 1)
+const [example = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/devices.md', 1)
 const [withTokens = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/hosting.md', 1)
 
 const noteOf = (page: Page): Promise<string | null> =>
@@ -21,7 +21,7 @@ async function reopen(page: Page, program: string): Promise<void> {
   await run(page, program)
 }
 
-test('the example of docs/guides/signaling.md opens in one browser, and joins by its link in another', async ({
+test('the example of docs/guides/devices.md opens in one browser, and joins by its link in another', async ({
   browsers,
   complaints,
 }) => {

@@ -3,9 +3,10 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { errorPage } from '../../scripts/error-page.ts'
-import { CONTENTS } from '../../scripts/site/contents.ts'
+import { CONTENTS, MOVED_GUIDES } from '../../scripts/site/contents.ts'
 import { ERROR_CODES } from '../../src/base/errors.ts'
 import { COPIED_FROM, codeBlocks } from '../fixtures/documents.ts'
+import { RELEASES } from '../fixtures/releases/releases.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string): string => readFileSync(join(top, path), 'utf8')
@@ -64,6 +65,21 @@ test("every document is in the site's table of contents", () => {
   expect(below('docs', '.md').filter((path) => !listed.includes(path) && !/decisions\/\d/.test(path))).toEqual([])
 })
 
+test("every guide with a released example is on the site, or is forwarded to today's guide", () => {
+  const released = RELEASES.flatMap((release) =>
+    [...read(`test/fixtures/releases/${release}/examples.md`).matchAll(/^## docs\/guides\/(\S+)\.md$/gm)].map(
+      ([, name = '']) => name,
+    ),
+  )
+  expect(released).toContain('talking')
+  const lost = [...released, ...Object.keys(MOVED_GUIDES)].filter((old) => {
+    const [name, anchor] = (MOVED_GUIDES[old] ?? old).split('#')
+    const guide = `docs/guides/${name}.md`
+    return !existsSync(join(top, guide)) || (anchor !== undefined && !anchorsOf(guide).includes(anchor))
+  })
+  expect(lost).toEqual([])
+})
+
 test('no @throws begins with a brace, after which API Extractor garbles the declarations', () => {
   expect(below('src', '.ts').filter((path) => read(path).includes('@throws {'))).toEqual([])
 })
@@ -94,9 +110,10 @@ test('every rule that the simulator checks is in the table of docs/simulation.md
 })
 
 test('the page of errors has every code with its comment, and every class', () => {
-  const page = read('docs/guides/errors.md')
+  const page = read('docs/guides/troubleshooting.md')
   expect(page, 'npx tsx scripts/error-page.ts').toBe(errorPage(page))
-  const rows = [...page.matchAll(/^\| `(\w+)` \| ([^|]*) \| ([^|]*) \|$/gm)]
+  const errors = page.slice(page.indexOf('\n## Errors\n'))
+  const rows = [...errors.matchAll(/^\| `(\w+)` \| ([^|]*) \| ([^|]*) \|$/gm)]
   expect(rows.filter(([, , meaning = '', remedy = '']) => meaning.trim() === '' || remedy.trim() === '')).toEqual([])
   const codes = Object.keys(ERROR_CODES)
   const classes = [...read('src/index.ts').matchAll(/\b(\w+Error)\b/g)].map(([, name]) => name ?? '')

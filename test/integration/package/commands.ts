@@ -22,7 +22,7 @@ async function inAnApplication(install: string, folder: string): Promise<void> {
   mkdirSync(folder)
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'app', private: true, type: 'module' }))
   const [signal = '', unit = '', image = '', admin = ''] = blocksOf(TEST, 'docs/guides/hosting.md', 4)
-  const [gateway = '', proxy = '', shell = ''] = blocksOf(TEST, 'docs/guides/node.md', 3)
+  const [gateway = '', proxy = '', shell = ''] = blocksOf(TEST, 'docs/guides/gateways.md', 3)
   const [signalPort, gatewayPort, proxyPort] = await freePorts(3)
   const signalUrl = `ws://${HOST}:${signalPort}`
   const gatewayAddress = `${HOST}:${gatewayPort}`

@@ -12,7 +12,7 @@ import { routeOf } from '../../../src/node/index.ts'
 import { blocksOf } from '../../fixtures/documents.ts'
 
 const TEST = 'test/unit/node/guide.slow.test.ts'
-const [gateway = '', both = ''] = blocksOf(TEST, 'docs/guides/node.md', 2)
+const [gateway = '', both = ''] = blocksOf(TEST, 'docs/guides/gateways.md', 2)
 const [attached = ''] = blocksOf(TEST, 'docs/guides/hosting.md', 1)
 
 /**
@@ -36,12 +36,12 @@ async function runExample(program: string, whilePrinted: (line: string) => Promi
   }
 }
 
-test('the example of docs/guides/node.md starts a gateway and ends', () =>
+test('the example of docs/guides/gateways.md starts a gateway and ends', () =>
   runExample(gateway, async (line) => {
     expect(line).toMatch(/^ZooKeeper clients can connect to 127\.0\.0\.1:\d+\n$/)
   }))
 
-test('a member can join the combined signaling server and gateway of docs/guides/node.md', {
+test('a member can join the combined signaling server and gateway of docs/guides/gateways.md', {
   timeout: 90_000,
 }, async () => {
   const taken = createServer().listen(0, '127.0.0.1')
