@@ -10,6 +10,8 @@ export class Device implements Owner {
   readonly boot = 0
   /** A device that has fallen silent does nothing any more. */
   frozen = false
+  /** True if it is frozen only while its threads wait for a core. Its line then still receives. */
+  isBusy = false
   readonly backlog: (() => void)[] = []
   readonly world: World
   /** The bytes that have left, with their headers. */
@@ -59,6 +61,17 @@ export class Device implements Owner {
   thaw(): void {
     this.frozen = false
     for (const run of this.backlog.splice(0)) this.world.after(0, this, run)
+  }
+
+  /** From now on its threads wait for a core half of the time, for a mean of `ms` each time. */
+  makeBusy(ms: number): void {
+    const toggle = (): void => {
+      if (this.frozen) this.thaw()
+      else this.frozen = true
+      this.world.after(-ms * Math.log(1 - this.world.random('busy').real()), null, toggle)
+    }
+    this.isBusy = true
+    toggle()
   }
 
   setSpeed(speed: number): void {
@@ -124,7 +137,8 @@ class ChannelEnd {
   #deliver(leavesIn: number, bytes: number, arrive: () => void): void {
     const { world } = this.#device
     this.#arrivesAt = Math.max(this.#arrivesAt, world.now + leavesIn + this.#delay)
-    world.at(this.#arrivesAt, this.other.#device, () => this.other.#device.receive(bytes, arrive))
+    const receiver = this.other.#device
+    world.at(this.#arrivesAt, receiver.isBusy ? null : receiver, () => receiver.receive(bytes, arrive))
   }
 }
 

@@ -3,6 +3,7 @@ import { loadavg } from 'node:os'
 import { missing } from '../../test/integration/devices/requirements.ts'
 import { machine } from '../report.ts'
 import { runBrowserJobs } from './browser-job.ts'
+import { printScenes } from './print-scenes.ts'
 import { type JobResult, runVirtualJob } from './virtual-job.ts'
 import { type Row, titleOf, VIRTUAL_JOBS } from './virtual-rows.ts'
 
@@ -11,10 +12,11 @@ const ROUNDS = 3
 
 /**
  * Measures the efficiency of jobs: their ideal time divided by the measured time. `virtual` or
- * `browsers` after the command chooses one part.
+ * `browsers` after the command chooses one part, and names after `virtual` choose jobs with files.
  */
 export async function benchPool(): Promise<void> {
-  const part = process.argv[3]
+  const [part, ...names] = process.argv.slice(3)
+  if (part === 'virtual' && names.length > 0) return printScenes(names)
   const load = loadavg()
   if (part !== 'browsers') {
     // The tasks of a batch share their signals, and Node would warn of each.
@@ -25,6 +27,8 @@ export async function benchPool(): Promise<void> {
       const uplink = `${(result.bytesPerTask / 1000).toFixed(1)} kB a task on the busiest uplink`
       console.log(`${lineOf(job, result)}, ${uplink}`)
     }
+    console.log('Jobs with files in virtual time, as a multiple of what cores and lines allow:')
+    await printScenes([])
   }
   if (part === 'virtual') return
   const lacks = await missing(new Set(['ip', 'python3']))
