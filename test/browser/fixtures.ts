@@ -66,7 +66,8 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
       await use(server)
       await server.close()
     },
-    { scope: 'worker', timeout: 60_000 },
+    // The time includes a build of the blank page.
+    { scope: 'worker', timeout: 300_000 },
   ],
   // All tests share this browser; each has a context of its own, with its own storage, locks and
   // channels.

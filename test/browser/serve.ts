@@ -7,7 +7,7 @@ import { deserialize, serialize } from 'node:v8'
 import { createServer, type ViteDevServer } from 'vite'
 import { IS_PREBUILT } from '../fixtures/prebuilt.ts'
 import type { Mutant } from '../simulation/mutant.ts'
-import { buildModules, buildPages, MODULE_GROUPS, type Site } from './site.ts'
+import { buildBlankPage, buildGroup, GROUPS, type Site } from './site.ts'
 
 const THIS_CHECKOUT = join(dirname(fileURLToPath(import.meta.url)), '../..')
 
@@ -41,8 +41,8 @@ const SAVED_SITE = join(THIS_CHECKOUT, 'out/test-site')
 
 /** Builds the whole site once, for all stages of a run. */
 export async function saveSite(): Promise<void> {
-  const files = [...(await buildPages(THIS_CHECKOUT))]
-  for (const group of MODULE_GROUPS) files.push(...(await buildModules(THIS_CHECKOUT, group)))
+  const files = [...(await buildBlankPage(THIS_CHECKOUT))]
+  for (const group of GROUPS) files.push(...(await buildGroup(THIS_CHECKOUT, group)))
   await writeFile(SAVED_SITE, serialize(new Map(files)))
 }
 
@@ -65,13 +65,12 @@ const serveSources = (top: string): Promise<ViteDevServer> =>
  */
 export async function serve(top = THIS_CHECKOUT, mutant?: Mutant): Promise<Serving> {
   const isSaved = IS_PREBUILT && top === THIS_CHECKOUT && mutant === undefined
-  const site: Site = isSaved ? deserialize(await readFile(SAVED_SITE)) : await buildPages(top, mutant)
+  const site: Site = isSaved ? deserialize(await readFile(SAVED_SITE)) : await buildBlankPage(top, mutant)
   const builds = new Map<readonly string[], Promise<Site>>()
-  /** Builds a group of modules at the first request for one of them, because few tests need it. */
   const builtFile = async (path: string): Promise<string | Uint8Array | undefined> => {
-    const group = MODULE_GROUPS.find((one) => one.includes(path.slice(1)))
+    const group = GROUPS.find((one) => one.includes(path.slice(1)))
     if (group !== undefined && !site.has(path)) {
-      const build = builds.get(group) ?? buildModules(top, group, mutant)
+      const build = builds.get(group) ?? buildGroup(top, group, mutant)
       builds.set(group, build)
       for (const [name, file] of await build) site.set(name, file)
     }

@@ -11,7 +11,8 @@ const BLANK = 'test/browser/pages/blank.html'
 /** It imports the replica's worker only for its side effects, which tree shaking would drop. */
 const FAULTY_REPLICA = 'test/browser/pages/faulty-replica.ts'
 
-const PAGES = [
+/** The demo, and the other pages of tests and benchmarks. */
+const PAGES: readonly string[] = [
   'index.html',
   'test/browser/pages/files.html',
   'test/browser/pages/platform.html',
@@ -23,7 +24,7 @@ const PAGES = [
  * Tests import these modules, or start them as Web Workers, by the paths of their sources. Those
  * of one group share one copy of the library.
  */
-export const MODULE_GROUPS: readonly (readonly string[])[] = [
+const MODULE_GROUPS: readonly (readonly string[])[] = [
   ['src/index.ts', 'src/inspector/index.ts', 'src/testing/index.ts'],
   [
     ...['guest', 'job', 'mortal', 'photo', 'wasm'].map((name) => `test/browser/pages/${name}-handlers.ts`),
@@ -35,6 +36,9 @@ export const MODULE_GROUPS: readonly (readonly string[])[] = [
   ['workers/replica.ts'],
   [FAULTY_REPLICA],
 ]
+
+/** Few tests need these files, so each group is built only when one of its files is requested. */
+export const GROUPS: readonly (readonly string[])[] = [PAGES, ...MODULE_GROUPS]
 
 /** Applies a mutant to the sources as they are read. */
 const mutating = ({ name, edits }: Mutant): Plugin => ({
@@ -73,17 +77,16 @@ async function bundle(
   return new Map(built.output.map((file) => [`/${file.fileName}`, file.type === 'chunk' ? file.code : file.source]))
 }
 
-/** Builds the pages of the checkout at `top`. A `mutant` breaks their library on purpose. */
-export async function buildPages(top: string, mutant?: Mutant): Promise<Site> {
+/** Builds the blank page of the checkout at `top`. A `mutant` breaks its library on purpose. */
+export function buildBlankPage(top: string, mutant?: Mutant): Promise<Site> {
   const { plugin, fileOf } = pageChunks(top, false)
   const codeSplitting = { includeDependenciesRecursively: false, groups: [{ name: fileOf, debugName: 'page' }] }
-  const blank = await bundle(top, mutant, { input: join(top, BLANK), plugins: [plugin] }, { codeSplitting })
-  const others = await bundle(top, mutant, { input: PAGES.map((page) => join(top, page)) })
-  return new Map([...blank, ...others])
+  return bundle(top, mutant, { input: join(top, BLANK), plugins: [plugin] }, { codeSplitting })
 }
 
-/** Does the same for one of MODULE_GROUPS. */
-export function buildModules(top: string, group: readonly string[], mutant?: Mutant): Promise<Site> {
+/** Does the same for one of GROUPS. */
+export function buildGroup(top: string, group: readonly string[], mutant?: Mutant): Promise<Site> {
+  if (group === PAGES) return bundle(top, mutant, { input: PAGES.map((page) => join(top, page)) })
   const input = Object.fromEntries(group.map((path) => [path, join(top, path)]))
   return bundle(
     top,
