@@ -159,6 +159,10 @@ export class Session {
   get lastZxid(): Zxid {
     return this.#cursor.lastZxid
   }
+  /** Like `lastZxid`, but also counts watch events and the reads without a connection. */
+  get newestZxid(): Zxid {
+    return this.#cursor.newest
+  }
 
   /** True if the server of the last connection can replay the events that watches have missed. */
   get resumes(): boolean {
