@@ -32,6 +32,8 @@ export interface KeepOptions {
 export interface OpenOptions extends KeepOptions {
   /** Called when no browser that stores the file is currently reachable. */
   readonly onWaiting?: () => void
+  /** True for a job's `shared` value, which many browsers fetch although one task names it. */
+  readonly isShared?: boolean | undefined
 }
 
 export interface StoreOptions extends KeepOptions {

@@ -36,6 +36,14 @@ export interface CopyParts {
   /** Browsers that will probably need the file. */
   readonly prefer?: readonly string[] | undefined
   readonly purpose?: CopyPurpose | undefined
+  readonly fetcher?: Fetcher
+}
+
+/** The first browser that fetches the file for its own use. A copy there costs no further bytes. */
+export interface Fetcher {
+  browser?: string
+  /** Aborts when `browser` is set, and so ends a copy to another browser. */
+  readonly found: AbortController
 }
 
 export const isSpare = (purpose: CopyPurpose | undefined): boolean => purpose !== undefined && purpose !== 'delivery'
@@ -68,11 +76,13 @@ const ROOM_SHARE = 0.1
 const SLOW_FACTOR = 4
 
 /**
- * Chooses the holder for a copy. In order of importance, it prefers a gateway, enough free space, a
- * browser that will need the file, a link that is not slow, an open one, and few copies in
- * progress. Ties are broken round-robin, so that no single uplink has to serve all files.
+ * Chooses the holder for a copy. In order of importance, it prefers a gateway, a browser that is
+ * fetching the file, enough free space, one that will need the file, a link that is not slow, an
+ * open one, and few copies in progress. Ties are broken round-robin, so that no single uplink has
+ * to serve all files.
  */
-function chooseHolder(holders: readonly Holder[], size: number, { links, prefer }: CopyParts): Holder | undefined {
+function chooseHolder(holders: readonly Holder[], size: number, parts: CopyParts): Holder | undefined {
+  const { links, prefer, fetcher } = parts
   const linked = new Map(links.all().map((link) => [link.peer.browser, link]))
   const rateOf = (browser: string): number => linked.get(browser)?.rate ?? 0
   const fastest = Math.max(...holders.map(({ browser }) => rateOf(browser)))
@@ -82,6 +92,7 @@ function chooseHolder(holders: readonly Holder[], size: number, { links, prefer 
   const ranks = ({ browser, lasting, room }: Holder): readonly number[] =>
     [
       lasting,
+      browser === fetcher?.browser,
       Math.min(room * ROOM_SHARE, size),
       prefer?.includes(browser) === true,
       !isSlow(browser),
@@ -101,7 +112,7 @@ function chooseHolder(holders: readonly Holder[], size: number, { links, prefer 
  * other browser could be reached or could store it.
  */
 export async function copyElsewhere(file: FileKey, has: readonly string[], parts: CopyParts): Promise<Holder | null> {
-  const { links, signal, onProgress, within, prefer, purpose } = parts
+  const { links, signal, onProgress, within, prefer, purpose, fetcher } = parts
   const asked = new Set<string>()
   const isEligible = ({ browser, lasting }: Holder): boolean =>
     !asked.has(browser) && (purpose !== 'delivery' || lasting || prefer?.includes(browser) === true)
@@ -113,14 +124,17 @@ export async function copyElsewhere(file: FileKey, has: readonly string[], parts
     const { browser } = holder
     asked.add(browser)
     const link = await links.reach(holder, signal, within)
+    const mayMove = fetcher !== undefined && fetcher.browser === undefined && !holder.lasting
+    const stop = mayMove ? AbortSignal.any([signal, fetcher.found.signal]) : signal
     try {
       if (link === null) throw new KeeperError('ConnectionLoss')
-      await unlessAborted(link.copy(file, { signal, onProgress, within, isSpare: isSpare(purpose) }), signal)
+      await unlessAborted(link.copy(file, { signal: stop, onProgress, within, isSpare: isSpare(purpose) }), stop)
       return holder
     } catch (error) {
       if (signal.aborted) throw abortError(signal)
-      // The link was replaced, so continue over the new one. The pieces that have arrived are kept.
-      if (link?.over.aborted && links.all().some(({ peer }) => peer.replica === link.peer.replica)) {
+      // If the link was replaced, continue over the new one. The pieces that have arrived are kept.
+      const isReplaced = link?.over.aborted && links.all().some(({ peer }) => peer.replica === link.peer.replica)
+      if (isReplaced || stop.aborted) {
         asked.delete(browser)
         continue
       }

@@ -90,10 +90,10 @@ const PATIENCE = 5000
 /** How often the link checks for requests that have timed out, in milliseconds. */
 const LOOK_EVERY = 250
 /**
- * The limit of concurrent `piece` and `list` requests on one link, and separately of `keep`
- * requests. Both together stay below `LIMITS.fileRequestsMax`.
+ * The limit of concurrent `keep` requests on one link. The other 20 of `LIMITS.fileRequestsMax` are
+ * for pieces and lists, so that spare copies, whose requests may wait for long, cannot use them up.
  */
-const REQUESTS_MAX = 12
+const COPIES_MAX = 12
 
 /**
  * Request-response messaging for files, over a channel to one member in another browser. Files are
@@ -116,8 +116,8 @@ export class FileLink {
   readonly #pending = new PendingCalls<Bytes, PendingRequest>()
   /** The tags of requests that have timed out. Their answers may still arrive. */
   readonly #late = new Set<number>()
-  readonly #limitedReads = limitConcurrency(REQUESTS_MAX)
-  readonly #limitedCopies = limitConcurrency(REQUESTS_MAX)
+  readonly #limitedReads = limitConcurrency(LIMITS.fileRequestsMax - COPIES_MAX)
+  readonly #limitedCopies = limitConcurrency(COPIES_MAX)
   readonly #over = new AbortController()
   /** The number of the peer's requests that have not been answered yet. */
   #unanswered = 0
@@ -187,6 +187,11 @@ export class FileLink {
     }
   }
 
+  /** True while the peer fetches this file because it was asked for a spare copy. */
+  isCopying(id: string): boolean {
+    return this.#spares.has(id)
+  }
+
   #now(): number {
     return this.#parts.uplink.clock.now()
   }
@@ -225,10 +230,10 @@ export class FileLink {
     this.#parts.closed()
   }
 
-  #send(message: Message, spare?: SpareTransfer): void {
+  #send(message: Message, turn = 0, spare?: SpareTransfer): void {
     const { tag } = message
     if (spare?.state === 'dropped') this.#send({ kind: 'refusal', tag, why: DROPPED })
-    else if (this.#open) this.#out.push(encodeMessage(message), tag, spare)
+    else if (this.#open) this.#out.push(encodeMessage(message), { tag, turn, spare })
   }
 
   /** Handles an incoming frame. */
@@ -279,6 +284,7 @@ export class FileLink {
       this.#send({ kind: 'progress', tag, bytes })
       if (this.#parts.isWanted(ask.id)) this.#send({ kind: 'wanted', tag })
     }
+    const turn = this.#parts.uplink.nextTurn()
     const work = async (): Promise<void> => {
       if (!this.#open) return
       const message = await this.#parts
@@ -286,7 +292,7 @@ export class FileLink {
         .then((bytes): Message => ({ kind: 'answer', tag, bytes }))
         .catch((error: unknown): Message => ({ kind: 'refusal', tag, why: refusalOf(error) as FileRefusal }))
       this.#unanswered--
-      this.#send(message, ask.kind === 'piece' ? this.#spares.get(ask.id) : undefined)
+      this.#send(message, turn, ask.kind === 'piece' ? this.#spares.get(ask.id) : undefined)
       // The encoded message has its own copy of the piece, so free the original. A list is not
       // freed, because the store reuses it.
       if (ask.kind === 'piece' && message.kind === 'answer') release(message.bytes)
@@ -294,9 +300,8 @@ export class FileLink {
     // A `keep` must not block other requests, because its file is fetched over this same link.
     if (ask.kind === 'keep') return void work()
     const enqueue = (): void => {
-      // A list or a first piece may be all that a small file needs, so these skip the queue and do
-      // not wait behind large files.
-      if (ask.kind === 'list' || ask.index === 0) void work()
+      // The peer cannot request a file's pieces, and so take its turn, before it has the list.
+      if (ask.kind === 'list') void work()
       else this.#answering = this.#answering.then(work).then(() => this.#out.drained())
     }
     const ready = this.#parts.ready(ask)

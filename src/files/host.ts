@@ -29,7 +29,7 @@ import { maintainFiles, removeUnused } from './maintenance.ts'
 import type { FileKey, Request } from './messages.ts'
 import { base64Url, type Hash } from './pieces.ts'
 import { reservationPath } from './records.ts'
-import { holdersOf, joinTree, PASSED_ON_ABOVE } from './sources.ts'
+import { holdersOf, isWorthRelaying, joinTree } from './sources.ts'
 import { SpareCopies } from './spare-copies.ts'
 import { type Draft, type FileStore, idsOf, type StoredFile } from './store.ts'
 import { Transfer } from './transfer.ts'
@@ -126,7 +126,7 @@ export class FileHost implements FileKeeper {
   /** The files from which other browsers have most recently fetched pieces. */
   readonly #served = new Map<string, StoredFile>()
   /** The downloads in progress, by file id. */
-  readonly #transfers = new Map<string, Transfer>()
+  readonly #transfers = new Map<string, Download>()
   /**
    * A deadline in the future: by then, other browsers should have announced themselves as holders.
    * It is set when the ensemble's first file is stored.
@@ -145,7 +145,7 @@ export class FileHost implements FileKeeper {
     this.#links = new FileLinks({
       ...parts,
       answer: (ask, from, onProgress) => this.#answer(ask, from, onProgress),
-      ready: (ask) => this.#transfers.get(ask.id)?.ready(ask),
+      ready: (ask) => this.#transfers.get(ask.id)?.transfer.ready(ask),
       isWriting: () => this.#pauses.isWriting(),
       isWanted: (id) => [...this.#wanted].some((fetch) => fetch.id === id),
     })
@@ -160,7 +160,7 @@ export class FileHost implements FileKeeper {
   /** Called when a file channel to a member in another browser has opened. */
   linkOpened(link: ByteChannel, peer: FilePeer): void {
     this.#links.opened(link, peer)
-    for (const transfer of this.#transfers.values()) transfer.wake()
+    for (const { transfer } of this.#transfers.values()) transfer.wake()
   }
 
   /** Stores a new file in this browser, under an id that the caller has reserved. */
@@ -264,12 +264,13 @@ export class FileHost implements FileKeeper {
 
   #fetch(ref: FileRef, options: OpenOptions): Promise<StoredFile> {
     const signal = this.#until(options.signal)
-    const { onProgress, onWaiting = () => undefined } = options
+    const { onProgress, onWaiting = () => undefined, isShared } = options
     const fetch = { id: ref.id }
     this.#wanted.add(fetch)
     const stored = this.#obtain(ref, {
       signal,
       onWaiting,
+      isShared,
       onProgress: (done) => onProgress?.({ done, total: ref.size }),
     })
     // After an abort, the transfer ends in the background.
@@ -402,6 +403,8 @@ export class FileHost implements FileKeeper {
     const here = await this.#find(file)
     if (here !== null) return here
     const { signal, from } = terms
+    // A copy in progress must take its place in the tree, or the holder would send the file twice.
+    if (terms.isShared && isWorthRelaying(file)) this.#transfers.get(file.id)?.seek?.(terms)
     return this.#parts.exclusive(`file ${file.id}`, signal, async () => {
       const { hash, clock } = this.#parts
       const store = { draft: this.#draft }
@@ -409,26 +412,30 @@ export class FileHost implements FileKeeper {
         const found = await this.#find(file)
         if (found !== null) return found
         const done = new AbortController()
-        // The preferred sources, best first. The transfer asks no one until `choose` has set them.
+        // The preferred sources, best first. Until `choose` has set them, only `from` is asked.
         let best: readonly FilePeer[] | null = null
-        const sources = (): readonly FileLink[] => (from ? [from] : best === null ? [] : this.#links.all(best))
+        const sources = (): readonly FileLink[] => (best !== null ? this.#links.all(best) : from ? [from] : [])
         const transfer = new Transfer(file, { ...terms, store, hash, clock, sources })
         const choose = (peers: readonly FilePeer[]): void => {
           best = peers
           transfer.wake()
         }
-        // While the replica is disconnected, the holders cannot be looked up. So after a timeout,
-        // start without preferred sources: for an empty list, `links.all` returns all linked
-        // browsers, and one of them may have the file.
-        const stop = clock.after(BEST_SOURCE_WITHIN, () => choose(best ?? []))
-        // This only rejects when the transfer is over.
-        if (from === undefined) this.#seek(file, transfer, choose, done.signal).catch(swallow())
-        this.#transfers.set(file.id, transfer)
+        const seek = ({ isShared }: Fetching): void => {
+          this.#transfers.set(file.id, { transfer })
+          // While the replica is disconnected, the holders cannot be looked up. So after a timeout,
+          // start without preferred sources: for an empty list, `links.all` returns all linked
+          // browsers, and one of them may have the file.
+          const stop = clock.after(BEST_SOURCE_WITHIN, () => choose(best ?? []))
+          done.signal.addEventListener('abort', stop)
+          // This only rejects when the transfer is over.
+          this.#seek(file, { transfer, choose, isShared, signal: done.signal }).catch(swallow())
+        }
+        if (from === undefined) seek(terms)
+        else this.#transfers.set(file.id, { transfer, seek })
         try {
           await transfer.run()
         } finally {
           this.#transfers.delete(file.id)
-          stop()
           done.abort()
         }
       }
@@ -439,30 +446,35 @@ export class FileHost implements FileKeeper {
    * Finds the sources of a file, and asks the page to connect to the best one. While the transfer
    * makes no progress, it looks the holders up again and connects to all of them.
    */
-  async #seek(
-    { id, size }: FileKey,
-    transfer: Transfer,
-    choose: (peers: readonly FilePeer[]) => void,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #seek(file: FileKey, { transfer, choose, isShared, signal }: Seeking): Promise<void> {
     const { clock } = this.#parts
     const links = this.#links
     const findHolders = async (): Promise<readonly FilePeer[]> => {
       const linked = links.all().map(({ peer }) => peer)
-      const holders = await this.#inSession((client) => holdersOf(client, id, linked, signal))
+      const { users, holders } = await this.#inSession((client) => holdersOf(client, file.id, linked, signal))
+      isShared ||= users > 1
       return holders.filter(({ browser }) => browser !== this.browser)
     }
     // No need to wait: the transfer uses a link as soon as it opens.
     const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(swallow())
     let holders = await findHolders()
-    const isPassedOn = size > PASSED_ON_ABOVE && holders.length > 0
-    // Browsers that fetch a large file pass it on to each other in a tree (`isPassedOn`), and
-    // `parent` is this browser's source in that tree. If joining the tree fails, fetch from the
-    // holders directly.
-    const parent = isPassedOn && (await joinTree(this.#session(), id, this.#parts, holders).catch(swallow()))
-    const first = parent ? [parent] : []
+    const isRelayed = isShared && isWorthRelaying(file) && holders.length > 0
+    // `parent` is this browser's source in the file's tree. If joining fails, the holders are asked.
+    const parent = isRelayed && (await joinTree(this.#session(), file, this.#parts, holders).catch(swallow()))
+    let first = parent ? [parent] : []
     const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))
     if (best === undefined || (await links.reach(best, signal, BEST_SOURCE_WITHIN)) === null) holders.forEach(reach)
+    // A tree helps only if the holder's line is the limit, and not a slow browser above this one.
+    const leaveIfSlow = async (holder: FilePeer): Promise<void> => {
+      await sleep(clock, SEEK_EVERY / 2, signal)
+      const link = await links.reach(holder, signal)
+      if (link === null || !(await transfer.isFasterFrom(link))) return
+      first = []
+      choose(holders)
+      transfer.askAgain()
+    }
+    // This only rejects if the holder does not answer, or the transfer is over.
+    if (parent && !holders.includes(parent)) leaveIfSlow(holders[0] as FilePeer).catch(swallow())
     for (;;) {
       choose([...first, ...holders])
       await sleep(clock, SEEK_EVERY, signal)
@@ -478,7 +490,8 @@ export class FileHost implements FileKeeper {
       await this.#keepFor(from, ask, onProgress)
       return new Uint8Array(0)
     }
-    const arrived = await this.#transfers.get(ask.id)?.answer(ask)
+    if (!from.isCopying(ask.id)) this.#spares.fetchedBy(ask.id, from.peer.browser)
+    const arrived = await this.#transfers.get(ask.id)?.transfer.answer(ask)
     if (arrived) return arrived
     const file = this.#served.get(ask.id) ?? (await (await this.#files()).find(ask.id))
     if (file === null) throw notHere()
@@ -535,7 +548,19 @@ export class FileHost implements FileKeeper {
   }
 }
 
-interface Fetching {
+interface Download {
+  readonly transfer: Transfer
+  /** Lets a copy for another browser choose its sources like a fetch. Absent once it does. */
+  readonly seek?: (terms: Fetching) => void
+}
+
+interface Seeking extends Pick<Fetching, 'isShared' | 'signal'> {
+  readonly transfer: Transfer
+  /** Sets the transfer's preferred sources, best first. */
+  readonly choose: (peers: readonly FilePeer[]) => void
+}
+
+interface Fetching extends Pick<OpenOptions, 'isShared'> {
   /** The only source to fetch from. By default, any browser that has the file is used. */
   readonly from?: FileLink
   readonly reserve?: number

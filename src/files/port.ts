@@ -44,7 +44,10 @@ type Call =
       readonly prefer: readonly string[]
       readonly purpose?: CopyPurpose | undefined
     }
-  | { readonly kind: 'open' | 'has'; readonly ref: FileRef; readonly takesBytes?: true }
+  | ({ readonly kind: 'open' | 'has'; readonly ref: FileRef; readonly takesBytes?: true } & Pick<
+      OpenOptions,
+      'isShared'
+    >)
   | { readonly kind: 'drop'; readonly id: string }
   | { readonly kind: 'hasOlderTab' }
 
@@ -132,8 +135,8 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
     // A worker of 0.4 rejects this call as unknown.
     hasOlderTab: () => ask<boolean>({ kind: 'hasOlderTab' }).catch(swallow(true)),
     has: (ref) => ask({ kind: 'has', ref }),
-    open: (ref, options) => ask({ kind: 'open', ref }, options),
-    read: (ref, options) => ask({ kind: 'open', ref, takesBytes: true }, options),
+    open: (ref, options) => ask({ kind: 'open', ref, isShared: options?.isShared }, options),
+    read: (ref, options) => ask({ kind: 'open', ref, takesBytes: true, isShared: options?.isShared }, options),
     end(why) {
       over = why
       port.close()
@@ -189,6 +192,6 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
     case 'has':
       return host.has(call.ref)
     default:
-      return call.takesBytes ? host.read(call.ref, options) : host.open(call.ref, options)
+      return host[call.takesBytes ? 'read' : 'open'](call.ref, { ...options, isShared: call.isShared })
   }
 }

@@ -1,49 +1,53 @@
 // Chooses the browsers from which a file is fetched. The *holders* of a file store it permanently.
-// Browsers that fetch a large file also relay it to each other, to spare the holders' uplinks.
+// Browsers that fetch the same large file relay it to each other, to spare the holders' uplinks.
 import { isReplicaId } from '../base/ids.ts'
-import { LIMITS } from '../base/limits.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import { childrenOf, dataOrNull, deleteNode, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 import type { FilePeer } from './file-link.ts'
 import { listHolders } from './holders.ts'
+import type { FileKey } from './messages.ts'
+import { pieceCount } from './pieces.ts'
 import { decodeRecord, recordPath } from './records.ts'
 
-/** The parent of one ephemeral node for each browser that fetches a large file, or has done so. */
+/** The parent of one ephemeral node for each browser that fetches a relayed file, or has done so. */
 const FETCHERS = '/tk/fetchers'
-/** How many other browsers each browser relays a file to. */
-const FAN_OUT = 2
-/** Only files of more than this many bytes are relayed. Smaller ones are not worth the znode. */
-export const PASSED_ON_ABOVE: number = 2 * LIMITS.filePieceBytes
+/** The longest chain. Each browser in it delays the file by one piece. */
+const CHAIN_MAX = 8
+
+/** True if relaying the file can save more time than joining its tree takes. */
+export const isWorthRelaying = ({ size }: FileKey): boolean => pieceCount(size) > 2
 
 /**
- * Returns the holders of a file that are online: those that have registered with an ephemeral
- * znode, or to which this browser has a link (`linked`). The browser that added the file comes
- * last, because it needs its uplink to send the other files that it adds.
+ * Returns how many tasks use a file, and its holders that are online: those that have registered
+ * with an ephemeral znode, or to which this browser has a link (`linked`). The browser that added
+ * the file comes last, because it needs its uplink to send the other files that it adds.
  */
 export async function holdersOf(
   client: ZnodeClient,
   id: string,
   linked: readonly FilePeer[],
   signal: AbortSignal,
-): Promise<readonly FilePeer[]> {
+): Promise<{ readonly users: number; readonly holders: readonly FilePeer[] }> {
   const [node, announced] = await Promise.all([
     untilAnswered(client, (options) => dataOrNull(client, recordPath(id), options), signal),
     listHolders(client, signal),
   ])
   const present = [...announced, ...linked]
   const { holders = [] } = decodeRecord(node?.data ?? null) ?? {}
-  return holders.toReversed().flatMap((name) => present.find(({ browser }) => browser === name) ?? [])
+  const online = holders.toReversed().flatMap((name) => present.find(({ browser }) => browser === name) ?? [])
+  return { users: node?.stat.numChildren ?? 0, holders: online }
 }
 
 /**
  * Registers this browser as a fetcher of the file, and returns the peer to fetch from. The fetchers
- * form binary trees whose roots are the `holders`, and each fetches from its parent. The trees are
- * filled in the order of arrival, so a parent has always started earlier than its children.
+ * form a chain behind each of the `holders`, so that every uplink sends the file once. If a longer
+ * chain would take more time than a second copy, the later ones branch off. The tree is filled in
+ * the order of arrival, so a parent has always started earlier than its children.
  */
 export async function joinTree(
   client: ZnodeClient,
-  id: string,
+  { id, size }: FileKey,
   { browser, replica }: FilePeer,
   holders: readonly FilePeer[],
 ): Promise<FilePeer | undefined> {
@@ -59,9 +63,8 @@ export async function joinTree(
       return isReplicaId(replica) ? [{ browser, replica }] : []
     })
   const place = fetchers.findIndex((one) => one.browser === browser)
-  // The first FAN_OUT fetchers get the first entry of this list as their parent, the next FAN_OUT
-  // get the second entry, and so on.
-  return [...holders, ...fetchers][Math.floor(place / FAN_OUT)]
+  const chain = Math.min(CHAIN_MAX, pieceCount(size))
+  return [...holders, ...fetchers][place < chain ? place : place - chain]
 }
 
 /** Deletes the nodes of the fetchers of files that were removed. */

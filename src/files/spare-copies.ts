@@ -4,7 +4,7 @@ import { unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
 import { sleep } from '../recipes/deadline.ts'
-import { COPIES, type CopyParts, copyElsewhere, otherHolders } from './copies.ts'
+import { COPIES, type CopyParts, copyElsewhere, type Fetcher, otherHolders } from './copies.ts'
 import { CopyQueue } from './copy-queue.ts'
 import type { FileLinks } from './file-links.ts'
 import { findUses } from './file-use.ts'
@@ -38,6 +38,7 @@ interface Spare {
   readonly made: Promise<Holder | null>
   /** The terms of the calls that wait for the copy. */
   readonly callers: Set<SpareTerms>
+  readonly fetcher: Fetcher
 }
 
 /**
@@ -68,6 +69,14 @@ export class SpareCopies {
     }
   }
 
+  /** Notes that a browser has requested the file for its own use. */
+  fetchedBy(id: string, browser: string): void {
+    const fetcher = this.#spares.get(id)?.fetcher
+    if (fetcher === undefined) return
+    fetcher.browser ??= browser
+    fetcher.found.abort()
+  }
+
   #start(file: FileKey, terms: SpareTerms): Spare {
     const { inSession, links } = this.#parts
     const callers = new Set<SpareTerms>()
@@ -76,12 +85,14 @@ export class SpareCopies {
     }
     // Each copy has a signal of its own, because thousands of listeners on one are slow.
     const signal = AbortSignal.any([this.#parts.signal])
-    const made = inSession((client) => this.#make(file, { ...terms, client, links, signal, onProgress })).finally(() =>
+    const fetcher = { found: new AbortController() }
+    const parts = { ...terms, links, signal, onProgress, fetcher }
+    const made = inSession((client) => this.#make(file, { ...parts, client })).finally(() =>
       this.#spares.delete(file.id),
     )
     // If all callers have left, maintenance tries again.
     made.catch(swallow())
-    const spare = { made, callers }
+    const spare = { made, callers, fetcher }
     this.#spares.set(file.id, spare)
     return spare
   }

@@ -1,7 +1,7 @@
 import { equalBytes } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
-import { abortError } from '../client/abort.ts'
+import { abortError, unlessAborted } from '../client/abort.ts'
 import type { Clock } from '../client/clock.ts'
 import { WakeSignal } from '../recipes/wake-signal.ts'
 import type { FileLink } from './file-link.ts'
@@ -67,6 +67,7 @@ const WAITS_AFTER = 2000
 export class Transfer {
   /** When the transfer started, or last received the list or a piece. */
   progressAt: number
+  readonly #beganAt: number
   readonly #file: FileKey
   readonly #parts: TransferParts
   readonly #changed = new WakeSignal()
@@ -89,6 +90,8 @@ export class Transfer {
   /** The number of bytes that are stored. */
   #stored = 0
   #sourcesMax = 1
+  /** Aborts when the pieces that are requested now are to be requested from a better source. */
+  #requests = new AbortController()
   #running: Promise<unknown> | null = null
   /** Since when there has been no working source. Null while there is one. */
   #idleSince: number | null = null
@@ -99,7 +102,8 @@ export class Transfer {
   constructor(file: FileKey, parts: TransferParts) {
     this.#file = file
     this.#parts = parts
-    this.progressAt = parts.clock.now()
+    this.#beganAt = parts.clock.now()
+    this.progressAt = this.#beganAt
   }
 
   /** Makes the transfer reconsider its sources. Call it when there may be a better one. */
@@ -136,6 +140,23 @@ export class Transfer {
       await begun?.draft.close()
       for (const wake of this.#waiters) wake()
     }
+  }
+
+  /**
+   * Resolves with true if `link` delivers a piece in less time than each one has taken so far. It
+   * cannot do that if its uplink, or this browser's downlink, is already full.
+   */
+  async isFasterFrom(link: FileLink): Promise<boolean> {
+    const { clock } = this.#parts
+    const askedAt = clock.now()
+    await link.ask({ kind: 'piece', id: this.#file.id, index: 0 })
+    return clock.now() - askedAt < (clock.now() - this.#beganAt) / (this.#here.size + 1)
+  }
+
+  /** Stops waiting for the requested pieces, so that the best source is asked for them. */
+  askAgain(): void {
+    this.#requests.abort()
+    this.#requests = new AbortController()
   }
 
   /** Resolves when the data that another browser requests has arrived, or will not arrive soon. */
@@ -260,7 +281,7 @@ export class Transfer {
       if (index === null) return
       let isStored = false
       try {
-        const bytes = await link.ask({ kind: 'piece', id, index })
+        const bytes = await unlessAborted(link.ask({ kind: 'piece', id, index }), this.#requests.signal)
         const [from, to] = pieceSpan(size, index)
         if (bytes.length !== to - from || !(await this.#isPiece(index, bytes)))
           return link.blame('a piece of a file does not have its digest')

@@ -11,14 +11,12 @@ import { SendWindow, targetDelay } from './send-window.ts'
  */
 const UNACKNOWLEDGED = 32 * 1024
 /**
- * A link is stalled if its last frame has been unacknowledged for this many milliseconds. Its bytes
- * then do not count as in flight.
+ * A link is stalled if it has waited this many milliseconds for an acknowledgement. Its bytes then
+ * do not count as in flight.
  */
 const STALLED_AFTER = 1000
-/**
- * How often the uplink checks for stalled links while the shared window is full, in milliseconds.
- */
-const LOOK_EVERY = 100
+/** A link that waits for its turn probes its path with one frame in this many milliseconds. */
+const PROBE_EVERY = 250
 /**
  * Frames may be sent this many milliseconds before the pacing allows them, because timers are
  * inexact.
@@ -37,10 +35,8 @@ const PAUSE_SHARE = 3
 const PAUSE_MAX = 50
 /** The memory of this many frames is released together, which is faster than one by one. */
 const RELEASED_TOGETHER = 32
-/**
- * A spare copy that yields still sends a frame in so many milliseconds, lest its requests time out.
- */
-const TRICKLE_EVERY = 1000
+/** Spare copies yield for this many milliseconds after wanted data, because more will follow. */
+const CONTENDED_FOR = 2000
 
 /** A spare copy in progress. It is `wanted` once a worker or reader at the peer waits for it. */
 export interface SpareTransfer {
@@ -51,7 +47,9 @@ export interface SpareTransfer {
 interface Answer {
   readonly bytes: Uint8Array
   readonly tag: number
-  readonly spare: SpareTransfer | undefined
+  /** The sequence number of its request among those of all links. */
+  readonly turn: number
+  readonly spare?: SpareTransfer | undefined
 }
 
 const isWanted = ({ spare }: Answer): boolean => spare === undefined || spare.state === 'wanted'
@@ -60,22 +58,25 @@ const isWanted = ({ spare }: Answer): boolean => spare === undefined || spare.st
  * Congestion control for file transfers. A *link* is a channel to another browser. It carries
  * requests and answers, which are cut into *frames*. The largest answer is one *piece* of a file.
  *
- * All file links of a replica share the device's uplink, so this sends their frames round-robin,
- * within one shared congestion window, and paced over the round trip. Each link also has its own
- * window, so that a slow receiver cannot use up the shared one.
+ * All file links of a replica share the device's uplink, so this sends their frames within one
+ * shared congestion window, paced over the round trip. The oldest wanted request goes first, so that
+ * one file is complete early, and not all of them late. Each link also has its own window, so a slow
+ * receiver leaves the rest of the uplink to the next request.
  *
- * Spare copies are scavenger traffic. On its own link, such a piece starts only if nothing else
- * waits. While another link has wanted data, it is sent only as long as it sees no queueing delay.
+ * Spare copies are scavenger traffic. They go last, and around wanted data they run only as long as
+ * they see no delay, whether that comes from the network or from a busy CPU.
  */
 export class Uplink {
   readonly window = new SendWindow()
   readonly clock: Clock
   readonly isWriting: () => boolean
-  /** The senders in round-robin order: the first one is next. */
   readonly senders = new Set<FrameSender>()
   readonly #usedFrames: Uint8Array[] = []
   /** When the pacing allows the next frame. */
   #nextAt = Number.NEGATIVE_INFINITY
+  /** When wanted data was last seen waiting. */
+  #wantedAt = Number.NEGATIVE_INFINITY
+  #turns = 0
   #timer: { readonly at: number; readonly cancel: () => void } | null = null
 
   /** `isWriting` returns true while the ensemble is applying writes. */
@@ -84,35 +85,45 @@ export class Uplink {
     this.isWriting = isWriting
   }
 
+  /** Returns the sequence number for a new request. */
+  nextTurn(): number {
+    return ++this.#turns
+  }
+
   /** Sends as many frames as the windows and the pacing allow. */
   pump(): void {
     const now = this.clock.now()
     let inFlight = 0
-    let isContended = false
     for (const sender of this.senders) {
       inFlight += sender.inFlight(now)
-      isContended ||= sender.wanted > SMALL
+      if (sender.wanted > SMALL) this.#wantedAt = now
     }
-    // A sender that has sent a frame moves to the end of the set, so this loop visits it again.
-    for (const sender of this.senders) {
-      if (!sender.canSend) continue
-      // The earliest time to send. Only small (urgent) messages bypass the window and the pacing.
-      let at = sender.pausedUntil
-      if (!sender.isUrgent) {
-        at = Math.max(at, inFlight < this.window.bytes ? this.#nextAt - BURST : now + LOOK_EVERY)
-        if (isContended && sender.wanted === 0) at = Math.max(at, sender.yieldsUntil)
-      }
-      if (at > now) {
-        this.#wakeAt(at, now)
-        continue
-      }
-      this.senders.delete(sender)
-      this.senders.add(sender)
+    for (let sender = this.#next(inFlight, now); sender !== null; sender = this.#next(inFlight, now)) {
       const bytes = sender.sendFrame(inFlight, now)
       inFlight += bytes
       // Pacing: spread one window of bytes evenly over one round trip.
       this.#nextAt = Math.max(this.#nextAt, now) + (bytes * (sender.base ?? 0)) / this.window.bytes
     }
+  }
+
+  /** Returns the sender with the earliest turn among those that may send a frame now. */
+  #next(inFlight: number, now: number): FrameSender | null {
+    let next: FrameSender | null = null
+    for (const sender of this.senders) {
+      if (!sender.canSend) continue
+      // If this link's path is idle, the bytes that fill the window wait at a slow receiver.
+      const isOpen = inFlight < this.window.bytes || sender.isPathIdle
+      const openAt = isOpen ? this.#nextAt - BURST : now + PROBE_EVERY
+      // Only small (urgent) messages bypass the window and the pacing.
+      let at = sender.isUrgent ? sender.pausedUntil : Math.max(sender.pausedUntil, openAt)
+      const turn = sender.turn(now)
+      const yields = turn === Number.POSITIVE_INFINITY && now - this.#wantedAt < CONTENDED_FOR && !sender.isPathIdle
+      // One frame in each round trip finds out when the delay has ended.
+      if (yields) at = Math.max(at, sender.sentAt + (sender.base ?? 0))
+      if (at > now) this.#wakeAt(at, now)
+      else if (next === null || turn < next.turn(now)) next = sender
+    }
+    return next
   }
 
   /** Frees the memory of a frame that is not needed any more. */
@@ -148,6 +159,9 @@ export class FrameSender {
    * The highest rate that the link has delivered, in bytes per millisecond. 0 until it is known.
    */
   rate = 0
+  /** True if the latest frame that was acknowledged has hardly waited. */
+  isPathIdle = false
+  sentAt = Number.NEGATIVE_INFINITY
   /** The end of this link's pause, which leaves the CPU to the ensemble's writes. */
   pausedUntil = Number.NEGATIVE_INFINITY
   /**
@@ -163,18 +177,16 @@ export class FrameSender {
   readonly #window = new SendWindow()
   readonly #unacknowledged: SentFrame[] = []
   /**
-   * Large messages, sorted with the shortest first. They move to `#out` one at a time, when it is
-   * empty. `#out` is strictly first-in, first-out, so requests and small files would otherwise wait
-   * there behind several pieces.
+   * Large messages, oldest first. They move to `#out` one at a time, when it is empty. `#out` is
+   * strictly first-in, first-out, so requests would otherwise wait there behind several pieces.
    */
   readonly #answers: Answer[] = []
   /** The answer that is being cut into frames. */
   #current: Answer | undefined
-  /** The bytes of the small messages that were queued behind `#current`. */
-  #behindCurrent = 0
-  #sentAt = Number.NEGATIVE_INFINITY
-  /** True if the latest frame that was acknowledged has hardly waited in the network. */
-  #isPathIdle = false
+  /** True if `#out` has a small message, which may be behind the rest of `#current`. */
+  #hasSmall = false
+  /** Since when the link has waited for its next acknowledgement. */
+  #waitsSince = 0
   /** The total number of bytes sent. */
   #sent = 0
   #onDrained = (): void => undefined
@@ -189,13 +201,19 @@ export class FrameSender {
 
   /** The bytes that wait to be sent, without those of spare copies. */
   get wanted(): number {
-    const begun = this.#current === undefined || isWanted(this.#current) ? this.#out.bytes : this.#behindCurrent
+    const begun = this.#current !== undefined && isWanted(this.#current) ? this.#out.bytes : 0
     return this.#answers.reduce((sum, answer) => sum + (isWanted(answer) ? answer.bytes.length : 0), begun)
   }
 
-  /** When a spare copy may send its next frame, if other links have wanted data. */
-  get yieldsUntil(): number {
-    return this.#sentAt + (this.#isPathIdle ? 0 : TRICKLE_EVERY)
+  /**
+   * The link's place in the order of sending: the turn of its oldest wanted answer, or Infinity if
+   * it has only spare ones. A piece that has begun gets the turn of whatever waits behind it.
+   */
+  turn(now: number): number {
+    const oldest = this.#current !== undefined && isWanted(this.#current) ? this.#current : this.#answers.find(isWanted)
+    // Even a spare copy must send something, because its receiver gives up after five seconds.
+    const silenceMax = oldest === undefined ? CONTENDED_FOR : PROBE_EVERY
+    return this.#hasSmall || now - this.sentAt >= silenceMax ? 0 : (oldest?.turn ?? Number.POSITIVE_INFINITY)
   }
 
   /** True if all that is left in `#out` is small, such as a request or a progress message. */
@@ -210,19 +228,15 @@ export class FrameSender {
   /** The bytes that count towards the shared window. */
   inFlight(now: number): number {
     const bytes = this.#channel.bufferedBytes
-    const isStalled = now - (this.#unacknowledged.at(-1)?.at ?? now) > STALLED_AFTER
-    return bytes < UNACKNOWLEDGED || isStalled ? 0 : bytes
+    return bytes < UNACKNOWLEDGED || now - this.#waitsSince > STALLED_AFTER ? 0 : bytes
   }
 
   /** Queues a message. The caller gives up the buffer, which may be freed after sending. */
-  push(bytes: Uint8Array, tag = 0, spare?: SpareTransfer): void {
+  push(bytes: Uint8Array, { tag = 0, turn = this.#uplink.nextTurn(), spare }: Partial<Answer> = {}): void {
     if (bytes.length <= SMALL) {
       this.#out.push(bytes)
-      this.#behindCurrent += bytes.length
-    } else {
-      const at = this.#answers.findLastIndex((other) => other.bytes.length <= bytes.length) + 1
-      this.#answers.splice(at, 0, { bytes, tag, spare })
-    }
+      this.#hasSmall = true
+    } else this.#answers.push({ bytes, tag, turn, spare })
     this.#uplink.pump()
   }
 
@@ -246,13 +260,14 @@ export class FrameSender {
   sendFrame(onAll: number, now: number): number {
     if (this.#out.bytes === 0) {
       this.#current = this.#answers.splice(Math.max(0, this.#answers.findIndex(isWanted)), 1)[0] as Answer
-      this.#behindCurrent = 0
       this.#out.push(this.#current.bytes)
     }
     const frame = this.#out.next() as Uint8Array
     const { length } = frame
+    this.#hasSmall &&= this.#out.bytes > 0
     this.#sent += length
-    this.#sentAt = now
+    this.sentAt = now
+    if (this.#channel.bufferedBytes < UNACKNOWLEDGED) this.#waitsSince = now
     this.#channel.send(frame)
     this.#unacknowledged.push({ end: this.#sent, at: now, onLink: this.#channel.bufferedBytes, onAll: onAll + length })
     if (this.isConnected) this.#uplink.release(frame)
@@ -279,6 +294,7 @@ export class FrameSender {
         ? this.#unacknowledged[count - 1]
         : this.#unacknowledged.find(({ end }) => end === arrivedEnd)
     this.#unacknowledged.splice(0, count)
+    this.#waitsSince = this.#uplink.clock.now()
     if (frame !== undefined) this.#time(frame)
     this.#uplink.pump()
   }
@@ -295,12 +311,15 @@ export class FrameSender {
     const isFirst = this.base === null
     this.base = base
     this.rate = Math.max(this.rate, onLink / Math.max(took, 1))
-    this.#isPathIdle = !isFirst && took - base < targetDelay(base) / 4
-    this.#window.sample({ base, delay: took - base, inFlight: onLink }, now)
+    const delay = took - base
+    this.isPathIdle = !isFirst && delay < targetDelay(base) / 2
+    // The link's window tolerates twice the delay. Otherwise the queue that the shared window
+    // permits would keep it from growing, and the link could not use its turn.
+    this.#window.sample({ base, delay: delay / 2, inFlight: onLink }, now)
     // A new link's first sample includes the queue that other links have built. So halve the shared
     // window, and let the link measure its true base.
     if (isFirst) window.drain(now + 2 * took)
-    else window.sample({ base, delay: took - base, inFlight: onAll }, now)
+    else window.sample({ base, delay, inFlight: onAll }, now)
     // On a local link, yield the CPU while the ensemble is writing: see LOCAL.
     if (base >= LOCAL || at < this.pausedUntil || !isWriting()) return
     this.pausedUntil = now + Math.min(PAUSE_MAX, PAUSE_SHARE * took)

@@ -90,7 +90,7 @@ export const partsOf = (value: Value): readonly FilePart[] => splitFiles(value).
 const recentPacks = new WeakMap<FileKeeper, Map<string, Pack>>()
 const PACKS_KEPT = 3
 
-interface FetchOptions extends TransferOptions {
+interface FetchOptions extends TransferOptions, Pick<OpenOptions, 'isShared'> {
   /** Called with the files that no open browser has, whenever that list changes. */
   readonly onWaiting?: (files: readonly FilePart[]) => void
 }
@@ -101,7 +101,7 @@ interface FetchOptions extends TransferOptions {
  */
 export async function fetchValue(context: QueueContext, value: Value, options: FetchOptions = {}): Promise<unknown> {
   if (!hasFiles(value)) return fromValue(value)
-  const { signal, onProgress, onWaiting } = options
+  const { signal, onProgress, onWaiting, isShared } = options
   const parts = partsOf(value)
   const keeper = context.files ?? refuseToFetch()
   const packs = recentPacks.get(keeper) ?? new Map<string, Pack>()
@@ -118,6 +118,7 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
     const report = progressOf(at)
     const terms: OpenOptions = {
       signal: stop,
+      isShared,
       onProgress: (progress) => {
         if (missing.delete(part)) onWaiting?.([...missing])
         report(progress)

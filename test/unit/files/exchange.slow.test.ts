@@ -2,7 +2,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
 import type { FileProgress, FileRef } from '../../../src/files/api.ts'
 import type { KeptFile } from '../../../src/files/host.ts'
+import { decodeMessage } from '../../../src/files/messages.ts'
 import { ensureNode } from '../../../src/recipes/nodes.ts'
+import { Assembler } from '../../../src/transport/framing.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { contentOf } from './content.ts'
 import { Browser, type FileTab, link, progressReports } from './stage.ts'
@@ -281,6 +283,27 @@ it('a page waits while no browser with the file is reachable, and reports that',
   expect(pages[1].needed).toContain(pages[0].replica)
   connect(0, 1)
   expect((await tabs.until(opened)).size).toBe(2 * PIECE)
+})
+
+it("spare copies that wait do not use up a link's requests", async () => {
+  const spares = [await add(pages[0], 6 * PIECE, '/tasks/a'), await add(pages[0], 6 * PIECE, '/tasks/b')]
+  const wanted = await add(pages[0], 6 * PIECE)
+  const { store } = browsers[0]
+  const { find } = store
+  store.find = (id) => find(id).then((file) => file && { ...file, read: () => new Promise(() => {}) })
+  const requested: string[] = []
+  const assembler = new Assembler()
+  link([pages[0], browsers[0]], [pages[1], browsers[1]], (frame, sender) => {
+    for (const message of sender === browsers[1] ? assembler.take(frame).map(decodeMessage) : []) {
+      if (message.kind === 'ask' && message.ask.kind === 'piece') requested.push(message.ask.id)
+    }
+    return frame
+  })
+  for (const ref of spares) pages[0].host.copy(ref, { purpose: 'spare input' }).catch(() => undefined)
+  await tabs.pass(2000)
+  pages[1].host.open(wanted).catch(() => undefined)
+  await tabs.pass(1000)
+  expect([requested.length, requested.filter((id) => id === wanted.id).length]).toEqual([15, 5])
 })
 
 it('a copy continues over the link that replaces its own', async () => {

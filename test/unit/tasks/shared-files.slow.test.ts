@@ -153,6 +153,7 @@ test('an ordered group runs files and texts in the order of the calls, and other
 })
 
 test('a task goes to the worker whose browser has its file', async () => {
+  tabs.isInLeadersProcess = true
   await tabs.dispatch()
   const here = await tabs.page()
   const ranAt: string[] = []
