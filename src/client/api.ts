@@ -138,6 +138,8 @@ export interface VersionOptions extends CallOptions {
    * @defaultValue -1
    */
   readonly version?: number
+  /** Another name for `version`. If both are given, they must be equal. */
+  readonly ifVersion?: number
 }
 
 /**
@@ -153,9 +155,15 @@ export type Op =
       readonly acl?: readonly Acl[]
       readonly ttl?: number
     }
-  | { readonly op: 'delete'; readonly path: string; readonly version?: number }
-  | { readonly op: 'setData'; readonly path: string; readonly data: Data; readonly version?: number }
-  | { readonly op: 'check'; readonly path: string; readonly version?: number }
+  | { readonly op: 'delete'; readonly path: string; readonly version?: number; readonly ifVersion?: number }
+  | {
+      readonly op: 'setData'
+      readonly path: string
+      readonly data: Data
+      readonly version?: number
+      readonly ifVersion?: number
+    }
+  | { readonly op: 'check'; readonly path: string; readonly version?: number; readonly ifVersion?: number }
 
 /**
  * The result of the `multi` operation with the same index. As in ZooKeeper, `create` has a `stat`

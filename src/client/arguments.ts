@@ -64,10 +64,29 @@ export const isSequential = (mode: CreateMode): boolean =>
 export const hasTtl = (mode: CreateMode): boolean =>
   mode === 'persistentWithTtl' || mode === 'persistentSequentialWithTtl'
 
-/** Returns the version for a request. Undefined becomes −1, which matches any version. */
-export function checkVersion(version: unknown, argument = 'version'): number {
-  if (version === undefined) return -1
-  if (typeof version !== 'number' || version !== (version | 0)) throw refuse(argument, 'must be a 32-bit integer')
+/** The names under which callers pass the condition of a write. */
+interface Condition {
+  readonly version?: unknown
+  readonly ifVersion?: unknown
+  readonly expectedVersion?: unknown
+}
+
+/**
+ * Returns the name under which the options have a condition. Throws BadArguments where a condition
+ * would be dropped. `at` precedes the name in the error.
+ */
+export function conditionName({ version, ifVersion, expectedVersion }: Condition, at = ''): 'version' | 'ifVersion' {
+  if (expectedVersion !== undefined) throw refuse(`${at}expectedVersion`, 'is unknown: use version or ifVersion')
+  if (ifVersion === undefined) return 'version'
+  if (version === undefined || version === ifVersion) return 'ifVersion'
+  throw refuse(`${at}ifVersion`, 'and version are the same option: give one of them')
+}
+
+/** Returns the version for a request. Without a condition it is −1, which matches any version. */
+export function checkVersion(options: Condition, at = ''): number {
+  const name = conditionName(options, at)
+  const { [name]: version = -1 } = options
+  if (typeof version !== 'number' || version !== (version | 0)) throw refuse(at + name, 'must be a 32-bit integer')
   return version
 }
 

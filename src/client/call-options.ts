@@ -6,7 +6,8 @@ import { checkOptions, type WrongNames } from './known-options.ts'
 
 export const CALL_OPTIONS: WrongNames<CallOptions> = { signal: 'abort abortSignal' }
 export const READ_OPTIONS: WrongNames<ReadOptions> = { watch: 'watcher onChange listener', ...CALL_OPTIONS }
-export const VERSION_OPTIONS: WrongNames<VersionOptions> = { version: 'expectedVersion ifVersion', ...CALL_OPTIONS }
+const CONDITION = { version: 'expectedVersion', ifVersion: 'ifMatch' }
+export const VERSION_OPTIONS: WrongNames<VersionOptions> = { ...CONDITION, ...CALL_OPTIONS }
 export const CREATE_OPTIONS: WrongNames<CreateOptions> = {
   mode: 'type flags createMode ephemeral sequential',
   acl: 'acls permissions',
@@ -18,7 +19,7 @@ export const CREATE_OPTIONS: WrongNames<CreateOptions> = {
 
 type OptionsOf<K extends Op['op']> = WrongNames<Extract<Op, { readonly op: K }>>
 const { signal: _, parents: __, ifMissing: ___, ...NODE_OPTIONS } = CREATE_OPTIONS
-const CHANGE_OPTIONS = { op: 'type kind', path: 'node', version: 'expectedVersion ifVersion' }
+const CHANGE_OPTIONS = { op: 'type kind', path: 'node', ...CONDITION }
 /** The keys of each operation of a `multi`. */
 export const OP_OPTIONS: { readonly [K in Op['op']]: OptionsOf<K> } = {
   create: { op: 'type kind', path: 'node', data: 'value', ...NODE_OPTIONS },

@@ -159,7 +159,7 @@ export class Client implements ZnodeClient {
     const request = {
       kind: 'delete',
       path: this.#chroot.absolute(path),
-      version: checkVersion(checkOptions(options, VERSION_OPTIONS).version),
+      version: checkVersion(checkOptions(options, VERSION_OPTIONS)),
     } as const
     return this.#requests.ask(request, { path, signal: options.signal, write: true, read: () => undefined })
   }
@@ -222,7 +222,7 @@ export class Client implements ZnodeClient {
       kind: 'setData',
       path: this.#chroot.absolute(path),
       data: checkData(data),
-      version: checkVersion(checkOptions(options, VERSION_OPTIONS).version),
+      version: checkVersion(checkOptions(options, VERSION_OPTIONS)),
     } as const
     return this.#requests.ask(request, { path, signal: options.signal, write: true, read: statOf })
   }
@@ -265,7 +265,7 @@ export class Client implements ZnodeClient {
       kind: 'setACL',
       path: this.#chroot.absolute(path),
       acl: checkAcl(acl),
-      version: checkVersion(checkOptions(options, VERSION_OPTIONS).version),
+      version: checkVersion(checkOptions(options, VERSION_OPTIONS)),
     } as const
     return this.#requests.ask(request, { path, signal: options.signal, write: true, read: statOf })
   }

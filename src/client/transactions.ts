@@ -62,9 +62,9 @@ export function multiOps(ops: readonly Op[], chroot: Chroot): MultiOp[] {
     if (typeof op !== 'object' || op === null) throw refuse(`ops[${i}]`, 'must be an object with op and path')
     const at = `ops[${i}].`
     if (Object.hasOwn(OP_OPTIONS, op.op)) checkOptions<object>(op, OP_OPTIONS[op.op], `ops[${i}]`)
-    const target = ({ path, version }: { readonly path: string; readonly version?: number }) => {
-      checkPath(path, `${at}path`)
-      return { path: chroot.absolute(path), version: checkVersion(version, `${at}version`) }
+    const target = (change: Exclude<Op, { readonly op: 'create' }>) => {
+      checkPath(change.path, `${at}path`)
+      return { path: chroot.absolute(change.path), version: checkVersion(change, at) }
     }
     switch (op.op) {
       case 'create':

@@ -1,13 +1,12 @@
 // Imported helpers: `ExactlyOnceWriter` commits a transaction exactly once, even if its reply is
 // lost. `untilAnswered` retries a step after a lost connection. `settleOutcome` is a `sync`, after
 // which reads show all earlier writes. `waitSignal` merges `timeout` and `signal` into one signal.
-// A `WrongNames` table lists the valid options, each with wrong names for a "did you mean" warning.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
-import type { Op, Stat, ZnodeClient } from '../client/api.ts'
-import { checkVersion } from '../client/arguments.ts'
-import type { WrongNames } from '../client/known-options.ts'
+import type { Op, Stat, VersionOptions, ZnodeClient } from '../client/api.ts'
+import { checkVersion, conditionName, refuse } from '../client/arguments.ts'
+import { VERSION_OPTIONS } from '../client/call-options.ts'
 import { valuesAcrossSessions, type WatchedState } from './across-sessions.ts'
 import { checkCallback, checkWait, SIGNAL } from './arguments.ts'
 import { AsyncMutex } from './async-mutex.ts'
@@ -48,11 +47,11 @@ export interface SetOptions {
    * @defaultValue -1
    */
   readonly ifVersion?: number | null
+  /** Another name for `ifVersion`. If both are given, they must be equal. */
+  readonly version?: number | null
   /** Aborts the call with `Aborted`. The value may still be written. */
   readonly signal?: AbortSignal
 }
-
-const SET_OPTIONS: WrongNames<SetOptions> = { ...SIGNAL, ifVersion: 'version expectedVersion' }
 
 /**
  * The cells that each session is updating, by path, with a mutex and the number of pending calls.
@@ -125,10 +124,10 @@ export class Cell<T> extends Opaque {
    * may have been written anyway.
    */
   async set(value: T, options: SetOptions = {}): Promise<Versioned<T>> {
-    const { ifVersion, signal } = checkWait(options, SET_OPTIONS)
-    if (ifVersion !== null) checkVersion(ifVersion, 'ifVersion')
+    const { signal } = checkWait<SetOptions>(options, VERSION_OPTIONS)
+    const ifVersion = options[conditionName(options)] === null ? null : checkVersion(options)
     const text = toJson(value)
-    if (typeof ifVersion === 'number' && ifVersion !== -1) {
+    if (ifVersion !== null && ifVersion !== -1) {
       try {
         const zxid = await this.#write({ op: 'setData', path: this.path, data: text, version: ifVersion }, signal)
         return { value, version: ifVersion + 1, zxid, path: this.path }
@@ -152,21 +151,30 @@ export class Cell<T> extends Opaque {
   async update(change: (current: T | undefined) => T, options: WaitOptions = {}): Promise<Versioned<T>> {
     checkCallback(change, 'change')
     using wait = waitSignal(this.#context.clock, options)
+    const condition = options as VersionOptions
+    const name = conditionName(condition)
+    if (condition[name] !== undefined) throw refuse(name, 'is an option of set: update writes over any version')
     return await inTurn(this.#context, this.path, () => this.#change(change, wait.signal), wait.signal)
   }
 
   /**
    * Removes the value. The node remains, so that versions keep increasing and an old version never
-   * matches again. Idempotent without `ifVersion`. If the cell's node does not exist, this does
-   * nothing, whatever `ifVersion` is.
+   * matches again. Idempotent without a version. If the cell's node does not exist, this does
+   * nothing, whatever the version is.
    *
-   * @throws `KeeperError` with `BadVersion` if `ifVersion` does not match, which includes a second
+   * @param condition - The version that the cell must have, or options with `ifVersion` or
+   * `version`.
+   * @throws `KeeperError` with `BadVersion` if the version does not match, which includes a second
    * call with the same version.
    */
-  async delete(ifVersion = -1): Promise<void> {
-    checkVersion(ifVersion, 'ifVersion')
+  async delete(condition: number | VersionOptions = -1): Promise<void> {
+    const options: VersionOptions =
+      typeof condition === 'object' && condition !== null
+        ? checkWait(condition, VERSION_OPTIONS)
+        : { ifVersion: condition }
+    const version = checkVersion(options)
     try {
-      await this.#write({ op: 'setData', path: this.path, data: null, version: ifVersion })
+      await this.#write({ op: 'setData', path: this.path, data: null, version }, options.signal)
     } catch (error) {
       if (!hasCode(error, 'NoNode')) throw error
     }

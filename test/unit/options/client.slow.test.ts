@@ -21,7 +21,7 @@ testOptions<Client>(
       },
     ),
     VersionOptions: about<VersionOptions, Client>(
-      { version: 'number', signal: 'signal' },
+      { version: 'number', ifVersion: 'number', signal: 'signal' },
       {
         delete: (options, client) => client.delete('/a', options),
         setData: (options, client) => client.setData('/', null, options),
@@ -52,7 +52,7 @@ testOptions<Client>(
       { at: 'ops[0].', needed: { op: 'create', path: '/a' } },
     ),
     'a delete': about<OpOf<'delete'>, Client>(
-      { version: 'number', op: 'any', path: 'text' },
+      { version: 'number', ifVersion: 'number', op: 'any', path: 'text' },
       { multi: (op, client) => client.multi([op]) },
       { at: 'ops[0].', needed: { op: 'delete', path: '/a' } },
     ),

@@ -86,7 +86,7 @@ testOptions<Tab>(
       { 'election.lead': (options, tab) => new Election(tab, 'a', 'me').lead(() => 1, options) },
     ),
     SetOptions: about<SetOptions, Tab>(
-      { ifVersion: 'number', signal: 'signal' },
+      { ifVersion: 'number', version: 'number', signal: 'signal' },
       { 'cell.set': (options, tab) => new Cell(tab, 'a').set(1, options) },
     ),
     PartitionOptions: about<PartitionOptions, Tab>(

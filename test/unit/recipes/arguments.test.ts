@@ -101,7 +101,7 @@ const CALLS: Readonly<Record<string, Readonly<Record<string, Call>>>> = {
   },
   ifVersion: {
     'cell.set, a text': (tab) => new Cell(tab, 'a').set(1, { ifVersion: wrong('3') }),
-    'cell.delete': (tab) => new Cell(tab, 'a').delete(wrong({ ifVersion: 3 })),
+    'cell.delete': (tab) => new Cell(tab, 'a').delete(wrong('3')),
   },
   lossPolicy: {
     'locks.acquire': (tab) => new Locks(tab).acquire('a', { lossPolicy: wrong('never') }),
