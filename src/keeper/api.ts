@@ -328,8 +328,8 @@ export interface KeeperOpenOptions {
   readonly voters?: 1 | 3 | 5
   /**
    * How long the leader's page may be hidden before it transfers leadership, in milliseconds: 0 to
-   * 86 400 000. Browsers throttle, freeze and discard hidden pages. The new leader is a voter that
-   * has the whole log, and that runs in a visible page or on a server.
+   * 86 400 000, or `Infinity`. Browsers throttle, freeze and discard hidden pages. The new leader is
+   * a voter that has the whole log, and that runs in a visible page or on a server.
    *
    * @defaultValue 10000
    */

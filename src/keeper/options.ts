@@ -89,8 +89,9 @@ export function checkOpenOptions(options: KeeperOpenOptions): CheckedOptions {
       'sessionTimeout',
       `must be an integer from ${TIMES.sessionTimeoutMin} to ${TIMES.sessionTimeoutMax} milliseconds`,
     )
-  if (!Number.isInteger(handoverAfterHidden) || handoverAfterHidden < 0 || handoverAfterHidden > DAY)
-    throw refuse('handoverAfterHidden', `must be an integer from 0 to ${DAY} milliseconds`)
+  const isDuration = Number.isInteger(handoverAfterHidden) && handoverAfterHidden >= 0 && handoverAfterHidden <= DAY
+  if (!isDuration && handoverAfterHidden !== Number.POSITIVE_INFINITY)
+    throw refuse('handoverAfterHidden', `must be an integer from 0 to ${DAY} milliseconds, or Infinity`)
   if (voters !== 1 && voters !== 3 && voters !== 5) throw refuse('voters', 'must be 1, 3 or 5')
   if (create !== 'auto' && create !== 'always' && create !== 'never')
     throw refuse('create', "must be 'auto', 'always' or 'never'")

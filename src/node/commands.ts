@@ -200,5 +200,8 @@ function commandAt(args: readonly string[]): number {
   return at === -1 ? args.length : at
 }
 
-const limit = <K extends string>(name: K, text: string | undefined, argument: string, least: 0 | 1 = 1) =>
-  (text === undefined ? {} : { [name]: positive(text, argument, least) }) as { readonly [P in K]?: number }
+function limit<K extends string>(name: K, text: string | undefined, argument: string): { readonly [P in K]?: number } {
+  if (text === undefined) return {}
+  const value = /^(unlimited|infinity)$/i.test(text) ? Number.POSITIVE_INFINITY : positive(text, argument)
+  return { [name]: value } as Record<K, number>
+}

@@ -160,7 +160,7 @@ export class Cache extends Opaque implements AsyncDisposable {
    */
   events(options: { readonly signal?: AbortSignal; readonly buffer?: number } = {}): AsyncIterableIterator<CacheEvent> {
     const { signal, buffer = 4096 } = checkWait(options, EVENTS_OPTIONS)
-    checkWhole(buffer, 'buffer', 1)
+    if (buffer !== Number.POSITIVE_INFINITY) checkWhole(buffer, 'buffer', 1)
     const now: CacheEvent[] = [...this.#nodes.values()].map((node) => ({ type: 'put', node, previous: null }))
     if (this.#isReady) now.push({ type: 'ready' })
     const over = new AbortController()

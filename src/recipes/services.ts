@@ -193,7 +193,7 @@ export class Services extends Opaque {
   async provider(service: string, options: ProviderOptions = {}): Promise<ServiceProvider> {
     const { strategy = 'roundRobin', failures = 2, downFor = 30_000, signal } = checkWait(options, PROVIDER_OPTIONS)
     if (!STRATEGIES.includes(strategy)) throw refuse('strategy', `must be one of ${STRATEGIES.join(', ')}`)
-    checkWhole(failures, 'failures', 1)
+    if (failures !== Number.POSITIVE_INFINITY) checkWhole(failures, 'failures', 1)
     if (typeof downFor !== 'number' || !(downFor >= 0)) throw refuse('downFor', 'must be milliseconds, 0 or more')
     const provider = new ServiceProvider(this.#context, { strategy, failures, downFor, signal })
     await provider.follow((signal) => this.watch(service, { signal }))

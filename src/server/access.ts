@@ -13,7 +13,7 @@ export interface Authorization {
   /**
    * The most bytes that all logs of this owner may use together. Without an owner, it limits only
    * the log that this connection uses. It overrides `keepBytesPerEnsemble`, and the stored quota is
-   * updated whenever the owner connects.
+   * updated whenever the owner connects. With `Infinity`, only `keepBytes` applies.
    */
   readonly quota?: number
 }
@@ -73,10 +73,12 @@ export async function decideAccess(
   const { owner, quota } = (typeof answer === 'object' ? (answer ?? {}) : {}) as Authorization
   if (owner === undefined && quota === undefined) return null
   const isOwner = owner === undefined || (typeof owner === 'string' && owner.length <= OWNER_LENGTH_MAX)
-  if (isOwner && (quota === undefined || (Number.isFinite(quota) && quota >= 0)))
-    return { ...routed, ...(owner !== undefined && { owner }), ...(quota !== undefined && { quota }) }
+  // The quota is stored as JSON, which has no `Infinity`.
+  const bytes = quota === Number.POSITIVE_INFINITY ? Number.MAX_SAFE_INTEGER : quota
+  if (isOwner && (bytes === undefined || (Number.isFinite(bytes) && bytes >= 0)))
+    return { ...routed, ...(owner !== undefined && { owner }), ...(bytes !== undefined && { quota: bytes }) }
   failed(
-    `authorize must return an owner of up to ${OWNER_LENGTH_MAX} characters and a finite quota in bytes, so a connection was refused.`,
+    `authorize must return an owner of up to ${OWNER_LENGTH_MAX} characters and a quota in bytes, so a connection was refused.`,
   )
   return null
 }

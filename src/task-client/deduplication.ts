@@ -13,7 +13,7 @@ import { fromUtf8 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { Op, Stat, ZnodeClient } from '../client/api.ts'
 import { refuse } from '../client/arguments.ts'
-import { checkNumber } from '../task-model/names.ts'
+import { checkNumber, UNLIMITED } from '../task-model/names.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import { leaseName, type QueuePaths } from '../task-model/queue-paths.ts'
@@ -47,7 +47,7 @@ export function checkDedup(options: AddOptions): DedupRule {
   if (mode === 'rerun' && options.after !== undefined) {
     throw refuse('after', 'does not go with dedup.mode rerun, which waits for the task that has the key')
   }
-  return { mode, throttle: checkNumber('dedup.throttle', throttle, 0, YEAR) }
+  return { mode, throttle: checkNumber('dedup.throttle', throttle, 0, YEAR, UNLIMITED) }
 }
 
 /** The state of the task that currently holds the key. */

@@ -19,7 +19,7 @@ export interface TaskQueueOptions<M extends TaskMap<M>> {
   readonly names?: readonly string[]
   /**
    * The size limit of an input or output in bytes, not counting its files: 1 to 262,144. A larger
-   * value is refused with `TooLarge`.
+   * value is refused with `TooLarge`. `Infinity` is the same as the default.
    *
    * @defaultValue none; a value of more than 32,768 bytes is sent as a file, up to 64 MiB
    */
@@ -53,7 +53,8 @@ interface CheckedQueueOptions {
 
 /** Throws BadArguments, which names the invalid option. */
 export function checkQueueOptions(options: Unchecked): CheckedQueueOptions {
-  const { names, valueBytesMax, schemas } = checkOptions(options, QUEUE)
+  const { names, valueBytesMax: given, schemas } = checkOptions(options, QUEUE)
+  const valueBytesMax = given === Number.POSITIVE_INFINITY ? undefined : given
   return {
     names: checkNames(names),
     valueLimit: {

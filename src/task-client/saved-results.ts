@@ -2,6 +2,7 @@ import { swallow } from '../base/debug.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { COLLECT_AFTER } from '../task-model/records/queue-config.ts'
+import { storedTaskId } from '../task-model/task-ids.ts'
 import type { TaskHandle } from '../task-model/task-types.ts'
 import { partsOf } from '../task-model/values/files.ts'
 import { hasFiles } from '../task-model/values/value.ts'
@@ -24,7 +25,7 @@ export function saveResults(context: QueueContext, paths: QueuePaths, batch: rea
   const save = async (handle: TaskHandle<unknown>): Promise<void> => {
     const { id } = handle
     // Wait for the task's final record. `true` marks this as the library's own background wait.
-    const record = await waitForEnd(context, paths.record(id), {}, () => noTask(id), true)
+    const record = await waitForEnd(context, paths.record(storedTaskId(id)), {}, () => noTask(id), true)
     const files = record.state === 'done' && hasFiles(record.value) ? partsOf(record.value) : null
     const bytes = (files ?? []).reduce((sum, { size }) => sum + size, RECORD_BYTES + record.value.bytes.length)
     if (bytes > left) return

@@ -4,14 +4,14 @@ const fail = (argument: string, why: string): never => {
   throw refuse(argument, why)
 }
 
-/** True if the text is a valid queue name, id or key: see `checkWord`. */
+/** True if the text is a valid queue name, stored id or key: see `checkWord`. */
 export const isWord = (value: string): boolean => /^[A-Za-z0-9_][A-Za-z0-9._:@-]{0,127}$/.test(value)
 
 /**
- * Checks a queue's name, the id of a task or schedule, or a key of `dedup` or `groups`, and
- * returns it. It must have 1 to 128 letters, digits and `._:@-`, of which the first is a letter, a
- * digit or `_`. It must not be `zookeeper`, a name that ZooKeeper reserves. Otherwise this throws
- * BadArguments for `argument`.
+ * Checks a queue's name, the id of a schedule, or a key of `dedup` or `groups`, and returns it. It
+ * must have 1 to 128 letters, digits and `._:@-`, of which the first is a letter, a digit or `_`. It
+ * must not be `zookeeper`, a name that ZooKeeper reserves. Otherwise this throws BadArguments for
+ * `argument`.
  */
 export function checkWord(argument: string, value: unknown): string {
   return typeof value === 'string' && isWord(value) && value !== 'zookeeper'
@@ -32,16 +32,27 @@ export function checkTaskName(argument: string, value: unknown): string {
     : fail(argument, 'must be a text of 1 to 128 characters')
 }
 
-export function checkInteger(argument: string, value: unknown, min: number, max: number): number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max
-    ? value
-    : fail(argument, `must be an integer from ${min} to ${max}`)
+/**
+ * The stored form of `Infinity`, which JSON lacks. Every release reads it as a count or a duration
+ * that is never reached. It remains a safe integer when a spare retry or a time is added to it.
+ */
+export const UNLIMITED = 1e15
+
+/** Checks an integer. If `unlimited` is given, `Infinity` is valid too, and becomes that number. */
+export function checkInteger(argument: string, value: unknown, min: number, max: number, unlimited?: number): number {
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max) return value
+  return checkInfinity(argument, value, `an integer from ${min} to ${max}`, unlimited)
 }
 
-export function checkNumber(argument: string, value: unknown, min: number, max: number): number {
-  return typeof value === 'number' && value >= min && value <= max
-    ? value
-    : fail(argument, `must be a number from ${min} to ${max}`)
+/** Like `checkInteger`, for any number. */
+export function checkNumber(argument: string, value: unknown, min: number, max: number, unlimited?: number): number {
+  if (typeof value === 'number' && value >= min && value <= max) return value
+  return checkInfinity(argument, value, `a number from ${min} to ${max}`, unlimited)
+}
+
+function checkInfinity(argument: string, value: unknown, expected: string, unlimited: number | undefined): number {
+  if (unlimited === undefined) return fail(argument, `must be ${expected}`)
+  return value === Number.POSITIVE_INFINITY ? unlimited : fail(argument, `must be ${expected}, or Infinity`)
 }
 
 /**

@@ -47,8 +47,12 @@ export type AnyTasks = Readonly<Record<string, TaskType<any, any>>>
 /** The options of {@link TaskQueue.add}. */
 export interface AddOptions {
   /**
-   * The task's id. If a task with this id exists, nothing is added: see `onDuplicate`. An id has 1
-   * to 128 letters, digits or `._:@-`, and starts with a letter, a digit or `_`.
+   * The task's id: any well-formed string of 1 to 255 characters, such as a file's name. If a task
+   * with this id exists, nothing is added: see `onDuplicate`.
+   *
+   * An id is stored unchanged if it has up to 128 ASCII letters, digits or `._:@-`, and starts with
+   * a letter, a digit or `_`. Any other is stored as a readable part and a hash. Reports, lists,
+   * events and `context.id` have this *stored id*. Every call accepts both forms.
    *
    * @defaultValue a random id
    */
@@ -82,7 +86,8 @@ export interface AddOptions {
   /**
    * How many workers may be lost while they run the task. If one more is lost, the task fails. A
    * lost worker does not count towards `retry`. With 0, the task also gets no extra run in a new
-   * Web Worker or child process after its handler has failed in one that may be broken.
+   * Web Worker or child process after its handler has failed in one that may be broken. `Infinity`
+   * sets no limit.
    *
    * @defaultValue 3
    */
@@ -91,14 +96,14 @@ export interface AddOptions {
    * The time limit of each attempt in milliseconds, including the time to fetch the task's files.
    * An attempt that exceeds it fails.
    *
-   * @defaultValue no limit
+   * @defaultValue Infinity
    */
   readonly timeout?: number
   /**
    * The task's deadline, in milliseconds after it was added. If it has not ended by then, it fails
    * with `Expired`, even while it is running. {@link TaskHandle.retry} removes the deadline.
    *
-   * @defaultValue no limit
+   * @defaultValue Infinity
    */
   readonly expires?: number
   /** Labels that the worker must have, with the same values. */
@@ -156,7 +161,10 @@ export interface AddOptions {
 
 /** Deduplication options. A new task is a duplicate if another task with its key has not ended. */
 export interface DedupOptions {
-  /** The deduplication key. It has the same syntax as a task id. */
+  /**
+   * The deduplication key: 1 to 128 letters, digits or `._:@-`, of which the first is a letter, a
+   * digit or `_`.
+   */
   readonly key: string
   /**
    * What happens to a duplicate:
@@ -177,7 +185,8 @@ export interface DedupOptions {
   readonly mode?: 'join' | 'reject' | 'replace' | 'debounce' | 'rerun'
   /**
    * Keeps the key taken for this many milliseconds after a task was added, even if that task has
-   * ended. For a duplicate of an ended task, every mode except `reject` behaves like `join`.
+   * ended. For a duplicate of an ended task, every mode except `reject` behaves like `join`. The
+   * longest finite time is a year. With `Infinity`, the key is taken until the task is deleted.
    *
    * Pass the same value with every task that has this key. The new task's value decides whether it
    * is a duplicate. The earlier task's value decides how long the queue retains the earlier task.
@@ -264,7 +273,7 @@ export type TaskReasonCode =
 
 /** A snapshot of a task: its state, the reason for that state, its progress and its failures. */
 export interface TaskReport {
-  /** The task's id. */
+  /** The task's stored id: see {@link AddOptions.id}. */
   readonly id: string
   /** The task's name, which selects its handler. */
   readonly name: string
@@ -332,7 +341,7 @@ export interface ResultOptions extends WaitOptions {
  * long ago that the queue has deleted it.
  */
 export interface TaskHandle<Out, In = unknown> {
-  /** The task's id. */
+  /** The task's id, in the form in which it was passed to `add` or `handle`. */
   readonly id: string
   /**
    * Waits until the task has ended and the files of its result have arrived, and resolves with the
@@ -450,7 +459,8 @@ export interface SetupOptions {
   /** Tells several values of one handler apart. */
   readonly key?: string
   /**
-   * The time limit for loading, in milliseconds: 1 to 2,147,483,647.
+   * The time limit for loading, in milliseconds: 1 to 2,147,483,647 (about 25 days), which
+   * `Infinity` also sets.
    *
    * @defaultValue 300000
    */
@@ -460,9 +470,9 @@ export interface SetupOptions {
 /** The second argument of a handler: information about the run, and ways to report on it. */
 export interface TaskContext<Shared = SharedOf<TaskType>> {
   /**
-   * The task's id. It is the same for all attempts, so other systems can use it as an idempotency
-   * key. The exception is a handler in a guest (a page that was invited only to run tasks), which
-   * gets a different id for each run.
+   * The task's stored id: see {@link AddOptions.id}. It is the same for all attempts, so other
+   * systems can use it as an idempotency key. The exception is a handler in a guest (a page that was
+   * invited only to run tasks), which gets a different id for each run.
    */
   readonly id: string
   /** The number of this attempt, from 0. */
@@ -587,14 +597,14 @@ export interface WorkerOptions {
    * Replaces each Web Worker after this many tasks. This frees WebAssembly memory, which never
    * shrinks. Each item of a job counts as a task. Only for handlers in Web Workers.
    *
-   * @defaultValue never
+   * @defaultValue Infinity
    */
   readonly renewAfter?: number
   /**
    * Milliseconds within which a Web Worker's module must call `serveTasks`. Otherwise loading fails
    * with `WorkerFailed`. Only for handlers in Web Workers.
    *
-   * @defaultValue no limit, but a warning in the console after 30 s
+   * @defaultValue Infinity, with a warning in the console after 30 s
    */
   readonly loadTimeout?: number
   /** The worker's labels, which tasks can ask for with the option `requires`. */

@@ -22,7 +22,10 @@ export function connectTcp(host: string, port: number, options: ConnectOptions =
     checkAmount(checkOptions(options, CONNECT).timeout, 'timeout')
     const socket = connect({ host, port, noDelay: true, keepAlive: true })
     socket.once('error', reject)
-    socket.setTimeout(Number(options.timeout ?? 0), () => socket.destroy(new Error(`no answer from ${host}:${port}`)))
+    const timeout = Number(options.timeout ?? 0)
+    socket.setTimeout(Number.isFinite(timeout) ? timeout : 0, () =>
+      socket.destroy(new Error(`no answer from ${host}:${port}`)),
+    )
     socket.once('connect', () => {
       socket.off('error', reject)
       socket.setTimeout(0)

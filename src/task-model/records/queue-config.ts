@@ -1,14 +1,14 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
-import { checkInteger, checkNumber, checkWord } from '../names.ts'
+import { checkInteger, checkNumber, checkWord, UNLIMITED } from '../names.ts'
 
 /**
  * A rate limit with a sliding window: at most `limit` tasks start within any `per` milliseconds.
  * They may all start together; the next task then starts `per` milliseconds after the first.
  */
 export interface Rate {
-  /** The maximum number of starts in one window: an integer from 1 to 1,000,000. */
+  /** The maximum number of starts in one window: 1 to 1,000,000. `Infinity` removes the rate. */
   readonly limit: number
   /** The length of the window in milliseconds, from 1 ms to 366 days. */
   readonly per: number
@@ -56,7 +56,7 @@ export interface GroupLimits {
 
 /**
  * The limits and retention settings of a queue. They are stored in the ensemble and apply to all
- * pages.
+ * pages. Each limit may be `Infinity`. Where no limit is the default, that removes the setting.
  */
 export interface QueueConfig {
   /**
@@ -83,8 +83,8 @@ export interface QueueConfig {
    */
   readonly eachGroup?: GroupLimits
   /**
-   * Limits by group name, for names with the syntax of a task id. An entry replaces `eachGroup` for
-   * its group; the two are not merged.
+   * Limits by group name, for names of letters, digits or `._:@-` that start with a letter, a digit
+   * or `_`. An entry replaces `eachGroup` for its group; the two are not merged.
    */
   readonly groups?: Readonly<Record<string, GroupLimits>>
   /**
@@ -172,13 +172,30 @@ function checkPart<T extends object>(part: T | undefined, known: WrongNames<T>, 
   if (typeof part === 'object' && part !== null) checkOptions(part, known, argument)
 }
 
-function checkRate(argument: string, rate: unknown): Rate {
+const NONE: number = Number.POSITIVE_INFINITY
+const orNone = (limit: number = NONE): number => limit
+
+/**
+ * Returns the limit as a field, or no field for `Infinity`. Such a limit is stored as missing,
+ * because any stored one turns off prefetching and batches.
+ */
+const fieldOf = <K extends string>(key: K, limit: number): { [_ in K]?: number } =>
+  limit === NONE ? {} : ({ [key]: limit } as Record<K, number>)
+
+/** Returns the rate as a field, or no field if it has no limit. */
+function checkRate(argument: string, rate: unknown): { readonly rate?: Rate } {
+  if (rate === undefined) return {}
   const { limit, per } = (rate ?? {}) as Partial<Rate>
-  return {
-    limit: checkInteger(`${argument}.limit`, limit, 1, 1_000_000),
+  const checked = {
+    limit: checkInteger(`${argument}.limit`, limit, 1, 1_000_000, NONE),
     per: checkNumber(`${argument}.per`, per, 1, YEAR),
   }
+  return checked.limit === NONE ? {} : { rate: checked }
 }
+
+/** Checks `keep` or `keepFailed`. Their defaults are finite, so `Infinity` must be stored. */
+const checkKeep = (argument: string, count: number): number =>
+  count === UNLIMITED ? NONE : checkInteger(argument, count, 0, COUNT_MAX, NONE)
 
 function checkGroup(argument: string, limits: GroupLimits): GroupLimits {
   const { weight, concurrency, rate, ordered, stopOnFailure = false } = checkObject(limits, argument)
@@ -195,10 +212,8 @@ function checkGroup(argument: string, limits: GroupLimits): GroupLimits {
     return { ...checkGroup(argument, { ...limits, concurrency: concurrency ?? 1, ordered: false }), ordered }
   return {
     ...(weight === undefined ? {} : { weight: checkNumber(`${argument}.weight`, weight, 0.001, 1000) }),
-    ...(concurrency === undefined
-      ? {}
-      : { concurrency: checkInteger(`${argument}.concurrency`, concurrency, 0, COUNT_MAX) }),
-    ...(rate === undefined ? {} : { rate: checkRate(`${argument}.rate`, rate) }),
+    ...fieldOf('concurrency', checkInteger(`${argument}.concurrency`, orNone(concurrency), 0, COUNT_MAX, NONE)),
+    ...checkRate(`${argument}.rate`, rate),
   }
 }
 
@@ -216,14 +231,14 @@ export function checkConfig(config: QueueConfig): QueueConfig {
   )
   return {
     ...(paused === undefined ? {} : { paused }),
-    ...(concurrency === undefined ? {} : { concurrency: checkInteger('concurrency', concurrency, 0, COUNT_MAX) }),
-    ...(rate === undefined ? {} : { rate: checkRate('rate', rate) }),
+    ...fieldOf('concurrency', checkInteger('concurrency', orNone(concurrency), 0, COUNT_MAX, NONE)),
+    ...checkRate('rate', rate),
     ...(eachGroup === undefined ? {} : { eachGroup: checkGroup('eachGroup', eachGroup) }),
     ...(groups === undefined ? {} : { groups: Object.fromEntries(named) }),
-    ...(maxPending === undefined ? {} : { maxPending: checkInteger('maxPending', maxPending, 1, COUNT_MAX) }),
-    ...(keep === undefined ? {} : { keep: checkInteger('keep', keep, 0, COUNT_MAX) }),
-    ...(keepFailed === undefined ? {} : { keepFailed: checkInteger('keepFailed', keepFailed, 0, COUNT_MAX) }),
-    ...(keepFor === undefined ? {} : { keepFor: checkNumber('keepFor', keepFor, 0, 10 * YEAR) }),
+    ...fieldOf('maxPending', checkInteger('maxPending', orNone(maxPending), 1, COUNT_MAX, NONE)),
+    ...(keep === undefined ? {} : { keep: checkKeep('keep', keep) }),
+    ...(keepFailed === undefined ? {} : { keepFailed: checkKeep('keepFailed', keepFailed) }),
+    ...fieldOf('keepFor', checkNumber('keepFor', orNone(keepFor), 0, 10 * YEAR, NONE)),
   }
 }
 
@@ -241,7 +256,7 @@ export function encodeConfig(
   const settings = parseSettings(stored)
   for (const key of Object.keys(CONFIG) as (keyof QueueConfig)[]) {
     // `config` lacks the stored settings if one of them is invalid.
-    if (key in change || config[key] === undefined) settings[key] = config[key]
+    if (key in change || config[key] === undefined) settings[key] = config[key] === NONE ? UNLIMITED : config[key]
   }
   return utf8(JSON.stringify({ ...settings, pausedFor: pausedFor || undefined }))
 }

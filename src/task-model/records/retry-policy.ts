@@ -1,6 +1,6 @@
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
-import { checkInteger, checkNumber } from '../names.ts'
+import { checkInteger, checkNumber, UNLIMITED } from '../names.ts'
 
 /** How a task is retried after a failed attempt. */
 export interface RetryOptions {
@@ -18,7 +18,7 @@ export interface RetryOptions {
   readonly backoff?: number | BackoffOptions
 }
 
-/** The delays between the attempts of a task. No delay option may exceed 24 days. */
+/** The delays between the attempts of a task. No finite delay option may exceed 24 days. */
 export interface BackoffOptions {
   /**
    * `exponential` doubles the delay after each failure. `fixed` keeps it constant.
@@ -33,7 +33,7 @@ export interface BackoffOptions {
    */
   readonly delay?: number
   /**
-   * The upper limit of an exponential delay in milliseconds, before jitter is added.
+   * The upper limit of an exponential delay in milliseconds, before jitter is added, or `Infinity`.
    *
    * @defaultValue 60000, or `delay` if that is longer
    */
@@ -68,12 +68,6 @@ export interface RetryPolicy {
   readonly jitter: number
 }
 
-/**
- * The stored form of `Infinity`, which JSON lacks. Every release reads it as a count that is never
- * reached, and it remains a safe integer when a batch adds its spare retry.
- */
-const UNLIMITED = 1e15
-
 const DAYS_24: number = 24 * 24 * 3600 * 1000
 
 /**
@@ -89,8 +83,7 @@ export function checkRetry(given: RetryOptions | number | undefined): RetryPolic
   const type: unknown = backoff.type ?? 'exponential'
   if (type !== 'fixed' && type !== 'exponential') throw refuse('retry.backoff.type', 'must be fixed or exponential')
   const delay = checkNumber('retry.backoff.delay', backoff.delay ?? 1000, 0, DAYS_24)
-  const max =
-    options.max === Number.POSITIVE_INFINITY ? UNLIMITED : checkInteger('retry.max', options.max ?? 0, 0, 1_000_000)
+  const max = checkInteger('retry.max', options.max ?? 0, 0, 1_000_000, UNLIMITED)
   if (delayOrOptions && max === 0) warnOnce('the option retry.backoff has no effect, because retry.max is 0')
   if (backoff.max !== undefined && (type === 'fixed' || backoff.max < delay)) {
     const why = type === 'fixed' ? 'has no effect, because the type is fixed' : 'is less than delay, and so caps it'
@@ -100,7 +93,7 @@ export function checkRetry(given: RetryOptions | number | undefined): RetryPolic
     max,
     growth: type === 'fixed' ? 1 : 2,
     delay,
-    delayMax: checkNumber('retry.backoff.max', backoff.max ?? Math.max(60_000, delay), 0, DAYS_24),
+    delayMax: checkNumber('retry.backoff.max', backoff.max ?? Math.max(60_000, delay), 0, DAYS_24, UNLIMITED),
     jitter: checkNumber('retry.backoff.jitter', backoff.jitter ?? 0.2, 0, 1),
   }
 }

@@ -43,7 +43,7 @@ describe('the options of Keeper.open', () => {
     [{ ensemble: 'e', persist: 'yes' }, 'persist'],
     [{ ensemble: 'e', keepVote: 1 }, 'keepVote'],
     [{ ensemble: 'e', handoverAfterHidden: -1 }, 'handoverAfterHidden'],
-    [{ ensemble: 'e', handoverAfterHidden: Number.POSITIVE_INFINITY }, 'handoverAfterHidden'],
+    [{ ensemble: 'e', handoverAfterHidden: 86_400_001 }, 'handoverAfterHidden'],
     [{ ensemble: 'e', create: 'maybe' }, 'create'],
     [{ ensemble: 'e', signal: {} }, 'signal'],
     [{ ensemble: 'e', worker: 'worker.js' }, 'worker'],
