@@ -122,6 +122,10 @@ export class Client implements ZnodeClient {
   get lastZxid(): Zxid {
     return this.#session.lastZxid
   }
+  /** Like `lastZxid`, but also counts watch events and the reads without a connection. */
+  get newestZxid(): Zxid {
+    return this.#session.newestZxid
+  }
   /** The error code that ended the session. Only meaningful once it has ended. */
   get endCode(): ErrorCode {
     return this.#session.endCode
