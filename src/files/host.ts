@@ -31,7 +31,7 @@ import { base64Url, type Hash } from './pieces.ts'
 import { reservationPath } from './records.ts'
 import { holdersOf, isWorthRelaying, joinTree } from './sources.ts'
 import { SpareCopies } from './spare-copies.ts'
-import { type Draft, type FileStore, idsOf, type StoredFile } from './store.ts'
+import { type Draft, type FileStore, type FindPurpose, idsOf, type StoredFile } from './store.ts'
 import { Transfer } from './transfer.ts'
 import { Upload } from './upload.ts'
 import { WritePauses } from './write-pauses.ts'
@@ -249,7 +249,7 @@ export class FileHost implements FileKeeper {
   }
 
   async has(file: FileKey): Promise<boolean> {
-    return (await this.#find(file)) !== null
+    return (await this.#find(file, 'lookup')) !== null
   }
 
   /** Returns a file, after fetching it if necessary. Waits while no holder of it is reachable. */
@@ -389,8 +389,8 @@ export class FileHost implements FileKeeper {
   }
 
   /** Returns the stored file if its size and digest match, and otherwise null. */
-  async #find({ id, size, digest }: FileKey): Promise<StoredFile | null> {
-    const found = await (await this.#files()).find(id)
+  async #find({ id, size, digest }: FileKey, purpose?: FindPurpose): Promise<StoredFile | null> {
+    const found = await (await this.#files()).find(id, purpose)
     if (found?.size !== size) return null
     return base64Url(await this.#parts.hash(found.digests)) === digest ? found : null
   }
@@ -400,16 +400,17 @@ export class FileHost implements FileKeeper {
    * fetches it, and the others wait for that.
    */
   async #obtain(file: FileKey, terms: Fetching): Promise<StoredFile> {
-    const here = await this.#find(file)
-    if (here !== null) return here
     const { signal, from } = terms
+    const purpose = from === undefined ? undefined : 'lookup'
+    const here = await this.#find(file, purpose)
+    if (here !== null) return here
     // A copy in progress must take its place in the tree, or the holder would send the file twice.
     if (terms.isShared && isWorthRelaying(file)) this.#transfers.get(file.id)?.seek?.(terms)
     return this.#parts.exclusive(`file ${file.id}`, signal, async () => {
       const { hash, clock } = this.#parts
       const store = { draft: this.#draft }
       for (;;) {
-        const found = await this.#find(file)
+        const found = await this.#find(file, purpose)
         if (found !== null) return found
         const done = new AbortController()
         // The preferred sources, best first. Until `choose` has set them, only `from` is asked.
@@ -495,11 +496,11 @@ export class FileHost implements FileKeeper {
     if (arrived) return arrived
     const file = this.#served.get(ask.id) ?? (await (await this.#files()).find(ask.id))
     if (file === null) throw notHere()
-    if (ask.kind === 'list') return file.digests
     this.#served.delete(ask.id)
     this.#served.set(ask.id, file)
     const [oldest] = this.#served.keys()
     if (this.#served.size > SERVED_MAX && oldest !== undefined) this.#served.delete(oldest)
+    if (ask.kind === 'list') return file.digests
     try {
       return await file.read(ask.index)
     } catch (error) {

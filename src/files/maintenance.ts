@@ -122,7 +122,7 @@ async function adoptFiles(
   let hasAdopted = false
   for (const [id, use] of uses) {
     if (use.kind !== 'used' || use.record.holders.some((browser) => present.has(browser))) continue
-    if ((await store.find(id)) === null) continue
+    if ((await store.find(id, 'lookup')) === null) continue
     await changeHolders(client, id, (holders) => [...holders, about.browser])
     hasAdopted = true
   }

@@ -1,12 +1,15 @@
 import { KeeperError } from '../base/errors.ts'
 
+/** With `lookup` the caller will not read the content, so the store does not read it ahead. */
+export type FindPurpose = 'lookup'
+
 /**
  * Stores the content of files for one browser, or one gateway (a replica in Node), in pieces of
  * `LIMITS.filePieceBytes`. A file's id is a string of hexadecimal digits.
  */
 export interface FileStore {
   /** Resolves with null if the file is missing or incomplete. */
-  find(id: string): Promise<StoredFile | null>
+  find(id: string, purpose?: FindPurpose): Promise<StoredFile | null>
   /**
    * Starts writing a file, or resumes an unfinished one. Rejects with QuotaExceeded if there is no
    * space for the whole file. Where the platform allows it, the space is reserved immediately. The
