@@ -416,7 +416,7 @@ export class FileHost implements FileKeeper {
         // The preferred sources, best first. Until `choose` has set them, only `from` is asked.
         let best: readonly FilePeer[] | null = null
         const sources = (): readonly FileLink[] => (best !== null ? this.#links.all(best) : from ? [from] : [])
-        const transfer = new Transfer(file, { ...terms, store, hash, clock, sources })
+        const transfer = new Transfer(file, { ...terms, store, hash, clock, sources, purpose: from ? 'copy' : 'fetch' })
         const choose = (peers: readonly FilePeer[]): void => {
           best = peers
           transfer.wake()

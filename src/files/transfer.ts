@@ -18,6 +18,8 @@ export interface TransferParts {
   readonly clock: Clock
   /** The links to browsers that may have the file, the best first. */
   readonly sources: () => readonly FileLink[]
+  /** A `copy` is made for another browser. */
+  readonly purpose: keyof typeof PIECES_MAX
   readonly signal: AbortSignal
   /** The bytes that must stay free in the store. */
   readonly reserve?: number
@@ -41,9 +43,10 @@ const SLOW_AFTER = 5000
 const PASSES_ON_WITHIN = 4000
 /**
  * How many pieces are requested from one source concurrently, so that the next piece is in flight
- * while one is being stored, and while another waits for a lost packet.
+ * while one is being stored, and while another waits for a lost packet. The source answers in order
+ * of arrival, so a fetch requests a typical photo whole. Copies leave it some of a link's requests.
  */
-const PIECES_MAX = 5
+const PIECES_MAX = { fetch: 8, copy: 5 }
 /**
  * The backoff for a source after a failure, or when no piece was left for it, in milliseconds. Also
  * the interval at which the transfer checks for new sources.
@@ -259,7 +262,9 @@ export class Transfer {
         }
       }
       const { draft, missing } = await this.#begin()
-      const loops = Array.from({ length: PIECES_MAX }, () => this.#pullPieces(link, draft, missing))
+      const loops = Array.from({ length: PIECES_MAX[this.#parts.purpose] }, () =>
+        this.#pullPieces(link, draft, missing),
+      )
       const failed = (await Promise.allSettled(loops)).find((loop) => loop.status === 'rejected')
       if (failed !== undefined) throw failed.reason
       return REST

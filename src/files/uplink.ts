@@ -7,7 +7,7 @@ import { SendWindow, targetDelay } from './send-window.ts'
 
 /**
  * A receiver acknowledges only once per this many bytes. A smaller remainder may stay
- * unacknowledged, so it does not count as in flight.
+ * unacknowledged, so it counts as in flight for only one round trip.
  */
 const UNACKNOWLEDGED = 32 * 1024
 /**
@@ -111,9 +111,11 @@ export class Uplink {
     let next: FrameSender | null = null
     for (const sender of this.senders) {
       if (!sender.canSend) continue
-      // If this link's path is idle, the bytes that fill the window wait at a slow receiver.
-      const isOpen = inFlight < this.window.bytes || sender.isPathIdle
-      const openAt = isOpen ? this.#nextAt - BURST : now + PROBE_EVERY
+      // If this link's path is idle, the bytes that fill the window wait at a slow receiver. Its
+      // samples must then enlarge the window.
+      const isOpen = inFlight < this.window.bytes || (sender.isPathIdle && sender.inFlight(now) < UNACKNOWLEDGED)
+      // A full window may also open without an acknowledgement: see `inFlight`.
+      const openAt = isOpen ? this.#nextAt - BURST : now + PROBE_EVERY / 10
       // Only small (urgent) messages bypass the window and the pacing.
       let at = sender.isUrgent ? sender.pausedUntil : Math.max(sender.pausedUntil, openAt)
       const turn = sender.turn(now)
@@ -187,6 +189,8 @@ export class FrameSender {
   #hasSmall = false
   /** Since when the link has waited for its next acknowledgement. */
   #waitsSince = 0
+  /** Until when a new link measures `base`, which it cannot do while it waits for its turn. */
+  #measuresUntil = Number.POSITIVE_INFINITY
   /** The total number of bytes sent. */
   #sent = 0
   #onDrained = (): void => undefined
@@ -213,7 +217,9 @@ export class FrameSender {
     const oldest = this.#current !== undefined && isWanted(this.#current) ? this.#current : this.#answers.find(isWanted)
     // Even a spare copy must send something, because its receiver gives up after five seconds.
     const silenceMax = oldest === undefined ? CONTENDED_FOR : PROBE_EVERY
-    return this.#hasSmall || now - this.sentAt >= silenceMax ? 0 : (oldest?.turn ?? Number.POSITIVE_INFINITY)
+    // Links that go out of turn alternate.
+    const isOutOfTurn = this.#hasSmall || now - this.sentAt >= silenceMax || now < this.#measuresUntil
+    return isOutOfTurn ? this.sentAt - now : (oldest?.turn ?? Number.POSITIVE_INFINITY)
   }
 
   /** True if all that is left in `#out` is small, such as a request or a progress message. */
@@ -228,7 +234,8 @@ export class FrameSender {
   /** The bytes that count towards the shared window. */
   inFlight(now: number): number {
     const bytes = this.#channel.bufferedBytes
-    return bytes < UNACKNOWLEDGED || now - this.#waitsSince > STALLED_AFTER ? 0 : bytes
+    const countsFor = bytes < UNACKNOWLEDGED ? (this.base ?? 0) : STALLED_AFTER
+    return now - this.#waitsSince < countsFor ? bytes : 0
   }
 
   /** Queues a message. The caller gives up the buffer, which may be freed after sending. */
@@ -267,7 +274,7 @@ export class FrameSender {
     this.#hasSmall &&= this.#out.bytes > 0
     this.#sent += length
     this.sentAt = now
-    if (this.#channel.bufferedBytes < UNACKNOWLEDGED) this.#waitsSince = now
+    if (length > SMALL && this.#channel.bufferedBytes < UNACKNOWLEDGED) this.#waitsSince = now
     this.#channel.send(frame)
     this.#unacknowledged.push({ end: this.#sent, at: now, onLink: this.#channel.bufferedBytes, onAll: onAll + length })
     if (this.isConnected) this.#uplink.release(frame)
@@ -312,14 +319,16 @@ export class FrameSender {
     this.base = base
     this.rate = Math.max(this.rate, onLink / Math.max(took, 1))
     const delay = took - base
-    this.isPathIdle = !isFirst && delay < targetDelay(base) / 2
+    this.isPathIdle = !isFirst && delay < targetDelay(base) / 4
     // The link's window tolerates twice the delay. Otherwise the queue that the shared window
     // permits would keep it from growing, and the link could not use its turn.
     this.#window.sample({ base, delay: delay / 2, inFlight: onLink }, now)
     // A new link's first sample includes the queue that other links have built. So halve the shared
     // window, and let the link measure its true base.
-    if (isFirst) window.drain(now + 2 * took)
-    else window.sample({ base, delay, inFlight: onAll }, now)
+    if (isFirst) {
+      this.#measuresUntil = now + 2 * took
+      window.drain(this.#measuresUntil)
+    } else window.sample({ base, delay, inFlight: onAll }, now)
     // On a local link, yield the CPU while the ensemble is writing: see LOCAL.
     if (base >= LOCAL || at < this.pausedUntil || !isWriting()) return
     this.pausedUntil = now + Math.min(PAUSE_MAX, PAUSE_SHARE * took)

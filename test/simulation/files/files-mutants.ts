@@ -146,7 +146,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     'uplink',
     'a slow receiver with the oldest request fills the shared window',
     'uplink',
-    '|| sender.isPathIdle',
+    '|| (sender.isPathIdle && sender.inFlight(now) < UNACKNOWLEDGED)',
     '',
   ),
   broken(

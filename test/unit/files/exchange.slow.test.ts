@@ -303,7 +303,7 @@ it("spare copies that wait do not use up a link's requests", async () => {
   await tabs.pass(2000)
   pages[1].host.open(wanted).catch(() => undefined)
   await tabs.pass(1000)
-  expect([requested.length, requested.filter((id) => id === wanted.id).length]).toEqual([15, 5])
+  expect([requested.length, requested.filter((id) => id === wanted.id).length]).toEqual([16, 6])
 })
 
 it('a copy continues over the link that replaces its own', async () => {

@@ -171,5 +171,5 @@ it('a spare copy keeps the queue short between wanted pieces of its own link', a
       queues.push(device.transmit(0))
     }
   }
-  expect(queues.reduce((sum, ms) => sum + ms) / queues.length).toBeLessThan(36)
+  expect(queues.reduce((sum, ms) => sum + ms) / queues.length).toBeLessThan(20)
 })
