@@ -100,7 +100,8 @@ export function forget(history: History, needed: Zxid, keep: number, keepBytes: 
   history.start = cut
   while (history.configs.length > 1 && (history.configs[1] as ConfigAt).entry.zxid <= history.base)
     history.configs.shift()
-  if (history.start * 2 > history.entries.length) {
+  // Evicted entries still take memory, so they may be at most a sixteenth of the array.
+  if (history.start * 16 > history.entries.length) {
     history.entries = history.entries.slice(history.start)
     history.start = 0
   }

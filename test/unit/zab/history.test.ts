@@ -150,3 +150,15 @@ test('a gap in the log, and a truncation to a zxid that is not in it, are assert
   expect(() => truncate(history, z(0, 7))).toThrow(/not in the log/)
   expect(configOf(history)?.voters).toEqual(voters(1, 2, 3))
 })
+
+test('evicted entries leave memory before they amount to a tenth of the others', () => {
+  const KEEP = 1000
+  const history = makeHistory(z(0, 1), configEntry(z(0, 1), [1]), [])
+  let most = 0
+  for (let counter = 1; counter <= 3 * KEEP; counter++) {
+    append(history, [txn(z(1, counter))])
+    forget(history, lastZxid(history), KEEP, Number.POSITIVE_INFINITY)
+    most = Math.max(most, history.entries.length)
+  }
+  expect(most).toBeLessThan(1.1 * KEEP)
+})
