@@ -14,6 +14,8 @@ export const shownCode = (): Plugin => ({
       lang: 'ts',
       themes: { light: 'github-light-high-contrast', dark: 'github-dark-default' },
       defaultColor: false,
+      // On a busy machine, Shiki would give up on a line after 500 ms, and colour it wrongly.
+      tokenizeTimeLimit: 0,
     })
     return html.replace(PLACE, () => code)
   },

@@ -52,6 +52,7 @@ const PROGRAMS: Readonly<Record<string, readonly [first: readonly string[], agai
   '0.2 README.md 2': [['tile 1 is painted, tile 2 is painted, tile 3 is painted, tile 4 is painted']],
   '0.4 README.md 2': [['tile 1 is painted, tile 2 is painted, tile 3 is painted, tile 4 is painted']],
   '0.4 README.md 3': [['1, 4, 9, 16']],
+  '0.6 README.md 1': [['4, 2']],
   '0.2 data.md 1': [
     ['dark', '/theme has changed'],
     ['light', '/theme has changed'],

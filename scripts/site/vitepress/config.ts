@@ -47,11 +47,18 @@ const accessibleSearch: Plugin = {
 // biome-ignore lint/style/noDefaultExport: VitePress reads the default export.
 export default defineConfig({
   title: 'Tabkeeper',
-  description: 'ZooKeeper for browser tabs',
+  description: 'One job on all your browser tabs and devices',
   // Relative URLs let any host serve the site from any path.
   base: './',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
-  markdown: { anchor: { slugify }, attrs: false, config: drawDiagrams, languageAlias: { conf: 'ini' } },
+  markdown: {
+    anchor: { slugify },
+    attrs: false,
+    config: drawDiagrams,
+    languageAlias: { conf: 'ini' },
+    // On a busy machine, Shiki would give up on a line after 500 ms, and colour it wrongly.
+    codeTransformers: [{ preprocess: (_, options) => void Object.assign(options, { tokenizeTimeLimit: 0 }) }],
+  },
   vite: { plugins: [accessibleSearch], logLevel: 'warn', build: { chunkSizeWarningLimit: 4000 } },
   themeConfig: {
     nav: [
