@@ -18,8 +18,9 @@ export interface RelayPort {
 }
 
 /**
- * Connects a keeper to whatever serves its session: the page's own replica (`Tab`), another page's
- * replica (`ThinClient`), or ZooKeeper servers (`ProxyClient`).
+ * Connects a keeper to whatever serves its session. That is its own replica (`Tab`, `ReopeningTab`,
+ * and `MemberBackend` in Node), another page's replica (`ThinClient`), ZooKeeper servers
+ * (`ProxyClient`, and `ZooKeeperBackend` in Node), or a test's ensemble in memory (`MemoryPage`).
  */
 export interface Backend {
   /** This page's default id in elections. */
