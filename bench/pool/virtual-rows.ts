@@ -22,7 +22,7 @@ export const VIRTUAL_JOBS: readonly Row[] = [
   { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, floor: 0.66 },
   { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, speculative: true, floor: 0.91 },
   { ...EIGHT, ms: 20, tasks: 1200, mbit: 20, floor: 0.54 },
-  { ...EIGHT, devices: 100, ms: 1000, tasks: 1000, floor: 0.79 },
+  { ...EIGHT, devices: 100, ms: 1000, tasks: 1000, floor: 0.83 },
   { ...EIGHT, devices: 1, guests: 30, ms: 100, tasks: 3000, floor: 0.95 },
   { ...EIGHT, devices: 2, guests: 30, ms: 100, tasks: 3000, voteAtServer: true, floor: 0.92 },
 ]

@@ -2,8 +2,8 @@
 //
 // - A *record* is a task's znode, and TaskFacts is its summary. The state `wait` means not ended.
 // - A *lease* is the znode that assigns one attempt of a task to the worker `wid`.
-// - A *prefetched* lease is assigned just before the worker has a free slot. It is *recalled*
-//   (taken back) if it does not start in time.
+// - A *prefetched* lease is assigned before the worker has a free slot, or the task's files. If it
+//   does not start in time, the worker is asked for it, and a silent one has it *recalled*.
 // - A *speculative* run duplicates a late run on an idle worker. The first result wins.
 // - An *ending* is the dispatcher ending a task or attempt itself: after a timeout, an expiry, a
 //   failed dependency, or its replacement by a newer task with the same deduplication key.
@@ -14,16 +14,17 @@ import { COLLECT_AFTER, limitsStarts, type QueueConfig } from '../task-model/rec
 import type { QueueStats } from '../task-model/records/queue-stats.ts'
 import type { WorkerRecord } from '../task-model/records/worker-record.ts'
 import type { TaskFacts } from '../task-model/task-facts.ts'
-import { fileBytesOf } from '../task-model/task-facts.ts'
 import type { Assign } from '../task-model/transitions.ts'
 import { AbsentFiles } from './absent-files.ts'
 import { assignToFree, prefetch } from './assignment.ts'
 import { Deadlines, type Ending } from './deadlines.ts'
 import { Forecast } from './forecast.ts'
 import { LeaseIndex } from './lease-index.ts'
+import { type MissingAt, missingFiles } from './missing-files.ts'
 import type { RateBook } from './rate-book.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 import { Speculations } from './speculation.ts'
+import { Stealing } from './stealing.ts'
 import { TailRule } from './tail.ts'
 import { TaskIndex } from './task-index.ts'
 import { WorkerIndex } from './worker-index.ts'
@@ -71,7 +72,9 @@ export interface Orders {
  * commits.
  */
 interface TimedOrders {
-  /** Prefetched leases that have waited for too long. */
+  /** Prefetched leases that have waited for too long, or that an idle worker would finish sooner. */
+  readonly asks: readonly TaskLease[]
+  /** Prefetched leases whose workers have not answered. */
   readonly recalls: readonly TaskLease[]
   readonly speculations: readonly Speculation[]
   /** Speculative runs that cannot complete their task any more. */
@@ -113,8 +116,10 @@ export class DispatcherState {
   readonly #forecast = new Forecast()
   readonly speculations: Speculations = new Speculations(this.#tasks, this.#workers, this.#forecast)
   readonly #absent: AbsentFiles
+  readonly #missing: (task: TaskFacts) => MissingAt
+  readonly #stealing: Stealing
   readonly #plansAhead: boolean
-  /** When to reconsider a worker that was skipped because it is slow or lacks a task's files. */
+  /** When to reconsider a worker that was skipped because it is slow. */
   #reconsiderAt = Number.POSITIVE_INFINITY
   readonly #deadlines = new Deadlines((ending) => this.#isOpen(ending))
   readonly #schedules = new ScheduleIndex()
@@ -122,10 +127,10 @@ export class DispatcherState {
   /** Ids of tasks whose lease was deleted, and whose record has not been reported since. */
   readonly #toRead = new Set<string>()
   /**
-   * Runs that are over, by task id. Each is kept from the deletion of its lease until the task's
-   * record shows the outcome.
+   * The workers of the runs that are over, by task id. Each is kept from the deletion of its lease
+   * until the task's record shows the outcome.
    */
-  readonly #overRuns = new Map<string, Run>()
+  readonly #overRuns = new Map<string, string>()
   #config: QueueConfig = {}
   /** The version of `#config`, and the latest version that is known to exist. */
   readonly #configVersion = { known: 0, wanted: 0 }
@@ -149,6 +154,8 @@ export class DispatcherState {
    */
   constructor(keep: number | null, plansAhead = false, nodeAt?: DispatcherContext['nodeAt']) {
     this.#absent = new AbsentFiles(this.#tasks, this.#workers, nodeAt)
+    this.#missing = (task) => missingFiles(task, this.#tasks, nodeAt)
+    this.#stealing = new Stealing(this.#tasks, this.#workers, this.#forecast, this.#missing)
     this.#keep = keep
     this.#plansAhead = plansAhead
   }
@@ -244,18 +251,18 @@ export class DispatcherState {
     this.#addTimeout(facts.id)
   }
 
-  /** Updates a worker's speed or failure count from the outcome of its run. */
+  /** Updates a worker's failure count from the outcome of its run. */
   #judgeRun(facts: TaskFacts): void {
-    const run = this.#overRuns.get(facts.id)
-    if (run === undefined) return
+    const wid = this.#overRuns.get(facts.id)
+    if (wid === undefined) return
     this.#overRuns.delete(facts.id)
     const before = this.#tasks.get(facts.id)
     // A batch that is done may have any number of successes, followed by one failure.
     const successes = facts.state === 'done' ? (facts.batchResults ?? 1) : 0
-    if (successes > 0) this.#workers.succeeded(run.wid, facts.name, run.took, successes, fileBytesOf(before ?? facts))
-    if (facts.lackedSpace) this.#workers.lackedSpace(run.wid, facts.name, this.#now)
-    if (before !== null && (facts.fails > before.fails || (successes === 0 && isUnfitFor(facts, run.wid)))) {
-      this.#workers.failed(run.wid, facts.name, this.#now)
+    if (successes > 0) this.#workers.succeeded(wid, facts.name, successes)
+    if (facts.lackedSpace) this.#workers.lackedSpace(wid, facts.name, this.#now)
+    if (before !== null && (facts.fails > before.fails || (successes === 0 && isUnfitFor(facts, wid)))) {
+      this.#workers.failed(wid, facts.name, this.#now)
     }
   }
 
@@ -280,7 +287,7 @@ export class DispatcherState {
     if (known !== null) this.#dropLease(known)
     const isWorkerAlive = this.#workers.changeUsed(lease.wid, 1)
     this.#leases.put(lease, isWorkerAlive, this.#now)
-    this.#forecast.leased(lease, isPrefetched)
+    this.#forecast.leased(lease, isPrefetched ? 'prefetched' : 'started')
     this.#tasks.setLeased(lease.id, true)
     if (this.#tasks.hasEnded(lease.id)) this.#leases.ended(lease.id)
     this.#addTimeout(lease.id)
@@ -291,7 +298,7 @@ export class DispatcherState {
    */
   leaseStarted(lease: TaskLease): void {
     const known = this.#leases.ofTask(lease.id)
-    if (known === null || !sameLease(known, lease) || !this.#forecast.isPrefetched(lease.id)) return
+    if (known === null || !sameLease(known, lease) || !this.#forecast.unstarted.has(lease.id)) return
     this.#forecast.started(lease)
     this.#leases.started(lease.id, this.#now)
     this.#addTimeout(lease.id)
@@ -299,7 +306,7 @@ export class DispatcherState {
 
   /** Sets the deadline of the task's attempt. A prefetched lease has none until it starts. */
   #addTimeout(id: string): void {
-    const lease = this.#forecast.isPrefetched(id) ? null : this.#leases.ofTask(id)
+    const lease = this.#forecast.unstarted.has(id) ? null : this.#leases.ofTask(id)
     const timeout = this.#tasks.get(id)?.timeout ?? 0
     if (lease !== null && timeout > 0) this.#deadlines.timeout(lease, this.#leases.since(id) + timeout)
   }
@@ -332,7 +339,7 @@ export class DispatcherState {
    * Forgets a lease whose attempt is over. The task cannot be assigned until its record is known.
    */
   #dropLease(lease: TaskLease): void {
-    this.#overRuns.set(lease.id, { wid: lease.wid, took: this.#now - this.#leases.since(lease.id) })
+    this.#overRuns.set(lease.id, lease.wid)
     this.#leases.remove(lease)
     this.#forecast.leaseGone(lease, true)
     this.speculations.abort(lease.id)
@@ -492,11 +499,6 @@ export class DispatcherState {
     tasks.advanceGroups()
     // The tail rule keeps the last waiting tasks away from slow workers.
     const tail = new TailRule(workers, forecast, tasks.waiting, now)
-    // The earliest time at which a task stops waiting for a busy worker that holds its files.
-    let holderAt = Number.POSITIVE_INFINITY
-    const wakeAt = (at: number): void => {
-      holderAt = Math.min(holderAt, at)
-    }
     const parts = {
       tasks,
       workers,
@@ -505,20 +507,19 @@ export class DispatcherState {
       absent: this.#absent,
       speculating: this.speculations.byWorker(),
       now,
-      onAssign: this.#onAssign,
-      wakeAt: this.#plansAhead ? wakeAt : null,
+      missing: this.#missing,
+      mayStage: this.#mayPlanAhead,
+      onLease: this.#onLease,
     }
     const toFree = assignToFree(parts)
     const assigns = toFree.length === 0 && this.#mayPlanAhead ? prefetch(parts) : toFree
-    this.#reconsiderAt = Math.min(holderAt, tail.nextAt > now ? tail.nextAt : holderAt)
+    this.#reconsiderAt = tail.nextAt
     return assigns
   }
 
-  readonly #onAssign = ({ wid, id, attempt, isPrefetched }: Assign): void => {
-    const lease = { wid, id, attempt }
+  readonly #onLease = (lease: TaskLease): void => {
     this.#leases.put(lease, true, this.#now)
-    this.#forecast.leased(lease, isPrefetched)
-    this.#addTimeout(id)
+    this.#addTimeout(lease.id)
   }
 
   get #isConfigKnown(): boolean {
@@ -534,23 +535,35 @@ export class DispatcherState {
   }
 
   /**
-   * Returns the recalls, speculative runs and aborts that are due, and when to ask again. To be
-   * called after `nextAssigns` has returned an empty batch.
+   * Returns the timed orders that are due, and when to ask again. To be called after `nextAssigns`
+   * has returned an empty batch.
    */
   timedOrders(): TimedOrders {
-    const { leases, nextAt: recallAt } = this.#forecast.takeRecalls()
+    const forecast = this.#forecast
+    const stolen = this.#mayPlanAhead ? this.#stealing.search(this.#now) : null
+    const asks: TaskLease[] = []
+    const recalls: TaskLease[] = []
+    for (const run of new Set([...(stolen?.found ?? []), ...forecast.takeOverdue()])) {
+      // A lease with a speculative run stays, because deleting it would abort that run too.
+      if (this.speculations.has(run.lease.id)) continue
+      // COMPAT(0.6): Its workers cannot be asked. Remove `stages` here when 0.6 is refused.
+      const mustAsk = run.state !== 'asked' && forecast.lineOf(run.lease.wid)?.record.stages
+      if (mustAsk) asks.push(run.lease)
+      else recalls.push(run.lease)
+      forecast.asked(run)
+    }
     const search = this.#mayPlanAhead ? this.speculations.search(this.#now) : null
     const prefetchAt = search !== null && this.#tasks.waiting > 0 ? this.#forecast.nextDue : null
     return {
-      // A lease with a speculative run is not recalled, because deleting the lease would abort that
-      // run too.
-      recalls: leases.filter(({ id }) => !this.speculations.has(id)),
+      asks,
+      recalls,
       speculations: search?.found ?? [],
       aborts: this.speculations.takeObsolete(),
-      // The `?? 0` never applies, because `recallAt` is always a number, possibly Infinity.
+      // The `?? 0` never applies, because `nextOverdue` is always a number, possibly Infinity.
       nextAt:
         soonest(
-          recallAt,
+          forecast.nextOverdue,
+          stolen?.nextAt ?? null,
           search?.nextAt ?? null,
           prefetchAt,
           this.#reconsiderAt > this.#now ? this.#reconsiderAt : null,
@@ -562,7 +575,7 @@ export class DispatcherState {
   #counts(): ReturnType<TaskIndex['counts']> {
     const counts = this.#tasks.counts()
     let prefetched = 0
-    for (const id of this.#forecast.prefetched()) if (this.#tasks.get(id)?.state === 'wait') prefetched++
+    for (const id of this.#forecast.unstarted.keys()) if (this.#tasks.get(id)?.state === 'wait') prefetched++
     return { ...counts, waiting: counts.waiting + prefetched, running: counts.running - prefetched }
   }
 
@@ -570,12 +583,6 @@ export class DispatcherState {
     const { size: workers, slots, free } = this.#workers
     return { ...this.#counts(), workers, slots, free }
   }
-}
-
-interface Run {
-  readonly wid: string
-  /** The duration of the run in milliseconds. */
-  readonly took: number
 }
 
 /** True if this worker was the last to return the task as unfit (unable to run it). */

@@ -39,12 +39,6 @@ export interface TaskFacts {
   readonly job?: string | undefined
   /** True if its last worker had no space for its files. */
   readonly lackedSpace?: boolean
-  /** The browsers that store the task's files, the preferred one first. */
-  readonly near?: readonly string[] | undefined
-  /**
-   * Until this time, the task is reserved for a worker in the browser `near[0]`, if there is one.
-   */
-  readonly nearUntil: number
   /** The ids of the tasks that it is still waiting for: see `awaited`. */
   readonly after: readonly string[]
   /** The tasks whose results its attempts may read: its whole `after` list, until it has ended. */
@@ -116,12 +110,6 @@ export const awaited = ({ state, attempt, waitsAt = 0, after, waitsFor = after }
 const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashes }: TaskRecord): boolean =>
   dedup === '' && affinity === '' && fails === 0 && crashes === 0 && unstarted < maxCrashes
 
-/** The longest time that a task waits for a worker that has its files, in milliseconds. */
-const NEAR_WAIT_MAX = 3000
-
-/** The total size of the input's files, in bytes. */
-export const fileBytesOf = ({ files = [] }: TaskFacts): number => files.reduce((sum, { size }) => sum + size, 0)
-
 /** Orders tasks by age, and those of one transaction by the order of the `add` calls. */
 export const compareAge = (a: TaskFacts, b: TaskFacts): number =>
   (a.rank ?? a.czxid) - (b.rank ?? b.czxid) || a.call - b.call || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
@@ -148,9 +136,6 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     files: files.length > 0 ? files.map(({ id, size }) => ({ id, size })) : undefined,
     job: isJobPart(entry) ? entry.range.job : undefined,
     lackedSpace: lackedSpace(record),
-    near: files.length > 0 ? record.near : undefined,
-    // Waiting for a worker that has the files pays off for about as long as copying them took.
-    nearUntil: stat.ctime + Math.min(record.copyTime ?? 0, NEAR_WAIT_MAX),
     after: awaited(record),
     uses: record.state === 'wait' ? record.after : [],
     onDepFail: record.onDepFail,

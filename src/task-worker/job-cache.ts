@@ -3,13 +3,16 @@ import { swallow } from '../base/debug.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import { dataOrNull } from '../recipes/nodes.ts'
 import { hasJobEnded } from '../task-client/jobs/dependents.ts'
+import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { headOf, type ItemRange, type JobState, prefixOf } from '../task-model/records/job-records.ts'
 import { readRecord, type TaskRecord } from '../task-model/records/task-record.ts'
 import { JOBS_KEPT } from '../task-model/records/worker-record.ts'
+import { unstartedRecord } from '../task-model/transitions.ts'
+import { fromValue, hasFiles } from '../task-model/values/value.ts'
 import type { Executor } from './executor.ts'
-import { type FileRun, fetchInput } from './file-handler.ts'
+import { type FetchingRun, type FileRun, fetchFiles, withoutBlame } from './file-handler.ts'
 
 /** The bounds of the backoff with which idle jobs are checked for their end, in milliseconds. */
 const CHECK_AFTER = 500
@@ -82,10 +85,19 @@ export class JobCache {
       return { cancelled: 'the job was deleted' }
     if (head.ending !== undefined) return { cancelled: head.cancelled ?? '' }
     job.spill = head.spill
-    const fetched = job.shared ?? { value: await fetchInput(run, record.value) }
+    const { value } = record
+    const fetch = (): Promise<unknown> => withoutBlame(run, fetchFiles(run, value, 'shared'), unstartedRecord)
+    const fetched = job.shared ?? { value: hasFiles(value) ? await fetch() : fromValue(value) }
     // Another run may have fetched the value meanwhile. All runs must get the same object.
     job.shared ??= fetched
     return job.shared
+  }
+
+  /** Fetches the files of the job's `shared` value into this browser, without loading the job. */
+  async fetchAhead({ job }: CachedJob['key'], run: FetchingRun): Promise<void> {
+    const head = readRecord((await readNode(run.queue.client, this.#paths.record(job)))?.data ?? null)
+    if (head !== null && headOf(head)?.ending === undefined && hasFiles(head.value))
+      await fetchFiles(run, head.value, 'shared')
   }
 
   /** Forgets all jobs, so that later runs read their values again. */

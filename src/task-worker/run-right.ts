@@ -1,12 +1,13 @@
 import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import type { ZnodeClient } from '../client/api.ts'
-import { deleteNode } from '../recipes/nodes.ts'
+import { dataOrNull, deleteNode } from '../recipes/nodes.ts'
 import { dispatcherTime, pauseLeft } from '../task-client/dispatcher-time.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { limitsStarts, readConfig } from '../task-model/records/queue-config.ts'
 import { RIGHT_PROVEN_FOR as PROVEN_FOR } from '../task-model/records/worker-record.ts'
+import { asksBack } from '../task-model/transitions.ts'
 
 /** After failing to get the right, a page waits this many milliseconds before it tries again. */
 const ASK_AGAIN_AFTER = 250
@@ -54,6 +55,7 @@ export class RunRight {
   /** The acquisition or renewal in progress, which concurrent callers share. */
   #asking: Promise<void> | null = null
   #refusedAt = Number.NEGATIVE_INFINITY
+  #asksBack = false
 
   constructor(context: QueueContext, paths: QueuePaths, wid: string) {
     this.#context = context
@@ -73,6 +75,14 @@ export class RunRight {
     const { at, wall } = this.#now
     const proven = this.#proven
     return proven !== null && at - proven.at < PROVEN_FOR && Math.abs(wall - proven.wall) < PROVEN_FOR
+  }
+
+  /**
+   * COMPAT(0.6): True if the dispatcher asks for a lease before it recalls it. A new dispatcher ends
+   * the right, and with it this knowledge. Remove when 0.6 is refused.
+   */
+  get isAskedFirst(): boolean {
+    return this.#proven !== null && this.#asksBack
   }
 
   /**
@@ -145,7 +155,12 @@ export class RunRight {
    */
   async #acquire(client: ZnodeClient): Promise<void> {
     const losses = this.#losses
-    const config = await client.getData(this.#paths.root, { watch: this.#lose })
+    const [config, lead] = await Promise.all([
+      client.getData(this.#paths.root, { watch: this.#lose }),
+      dataOrNull(client, this.#paths.lead, { watch: this.#lose }),
+    ])
+    if (lead === null) return
+    this.#asksBack = asksBack(lead)
     if ((await pauseLeft(config, () => dispatcherTime(this.#context, this.#paths))) > 0) return
     if (this.#losses !== losses || limitsStarts(readConfig(config.data))) return
     const sent = this.#now

@@ -38,6 +38,11 @@ export interface WorkerRecord {
   readonly silent?: boolean | undefined
   /** True once it has had to drop the `setup` value of a job to make room for another job. */
   readonly crowded?: boolean | undefined
+  /**
+   * True if it fetches the files of a prefetched lease before it takes a slot, and returns such a
+   * lease when it is asked to. Workers of release 0.6 or older omit it.
+   */
+  readonly stages?: boolean | undefined
   /** The browser whose files it can read without a transfer. */
   readonly browser?: string | undefined
   readonly unknown?: UnknownFields
@@ -51,25 +56,29 @@ const KNOWN = new Set([
   'names',
   'edition',
   'pace',
+  'times',
+  'stages',
   'speculative',
   'silent',
   'crowded',
   'browser',
 ])
 
-/**
- * A worker's recent timings in milliseconds. The dispatcher uses them to prefetch: to assign the
- * next task shortly before a slot becomes free.
- */
+/** A worker's recent timings in milliseconds, from which the dispatcher makes all predictions. */
 export interface WorkerPace {
-  /** How long a handler takes; at least 1. */
+  /** How long a run keeps its slot; at least 1. */
   readonly duration: number
-  /**
-   * How long a write to the ensemble and a task's file transfers take. Without prefetch, a slot
-   * idles this long between tasks.
-   */
+  /** How long a write to the ensemble takes, plus a round trip if the worker is a guest. */
   readonly lag: number
+  /** How long the files of an input take to arrive from another device. */
+  readonly fetch: number
+  /** How long the files of a result take to be stored and delivered. */
+  readonly deliver: number
 }
+
+/** The time of a whole run at this pace, with or without a fetch. */
+export const timeAt = ({ duration, fetch, deliver }: WorkerPace, isFetching = true): number =>
+  duration + deliver + (isFetching ? fetch : 0)
 
 /** The longest time for which a prefetched task waits for a slot, in milliseconds. */
 export const PREFETCH_WAIT_MAX = 1000
@@ -82,17 +91,26 @@ export const PREFETCH_WAIT_MAX = 1000
  */
 export const RIGHT_PROVEN_FOR = 1000
 
-/**
- * True if prefetch gains 4 % or more at this pace, and the worker's writes are acknowledged well
- * within RIGHT_PROVEN_FOR.
- */
-export const gainsByPrefetch = ({ duration, lag }: WorkerPace): boolean =>
-  duration < 25 * lag && lag < 0.85 * RIGHT_PROVEN_FOR
+/** True if the worker's writes are acknowledged well within RIGHT_PROVEN_FOR. */
+export const canProveRight = ({ lag }: WorkerPace): boolean => lag < 0.85 * RIGHT_PROVEN_FOR
+
+/** True if prefetch is possible at this pace, and gains 4 % or more. */
+export const gainsByPrefetch = (pace: WorkerPace): boolean =>
+  pace.duration < 25 * (pace.lag + pace.fetch + pace.deliver) && canProveRight(pace)
 
 function readPace(pace: unknown): Pick<WorkerRecord, 'pace'> {
-  const { duration, lag } = Object(pace) as WorkerPace
-  const isValid = Number.isSafeInteger(duration) && Number.isSafeInteger(lag) && duration >= 1 && lag >= 0
-  return isValid ? { pace: { duration, lag } } : {}
+  const { duration, lag, fetch = 0, deliver = 0 } = Object(pace) as WorkerPace
+  const isValid = duration >= 1 && [duration, lag, fetch, deliver].every((ms) => Number.isSafeInteger(ms) && ms >= 0)
+  return isValid ? { pace: { duration, lag, fetch, deliver } } : {}
+}
+
+/**
+ * COMPAT(0.6): Its dispatchers expect up to 300 ms of transfers in the lag of `pace`, so the whole
+ * pace is stored as `times`. Remove when 0.6 is refused.
+ */
+function paceFields(times: WorkerPace): object {
+  const transfers = Math.min(times.fetch + times.deliver, 300)
+  return { pace: { duration: times.duration, lag: times.lag + transfers }, ...(transfers > 0 && { times }) }
 }
 
 /** A worker caches this many jobs, or more while all of them have running tasks. */
@@ -101,8 +119,16 @@ export const JOBS_KEPT = 4
 export const SLOTS_MAX = 1024
 
 /** Encodes the record, with added labels that tell the dispatcher what this version supports. */
-export const encodeWorker = ({ unknown, ...worker }: WorkerRecord): Uint8Array<ArrayBuffer> =>
-  utf8(JSON.stringify({ v: 1, ...worker, labels: offerCapabilities(worker.labels), ...unknown }))
+export const encodeWorker = ({ unknown, pace, ...worker }: WorkerRecord): Uint8Array<ArrayBuffer> =>
+  utf8(
+    JSON.stringify({
+      v: 1,
+      ...worker,
+      ...(pace && paceFields(pace)),
+      labels: offerCapabilities(worker.labels),
+      ...unknown,
+    }),
+  )
 
 /** Like `decodeWorker`, but treats invalid data as a worker that takes no tasks. */
 export function readWorker(bytes: Uint8Array | null): WorkerRecord {
@@ -116,7 +142,7 @@ export function readWorker(bytes: Uint8Array | null): WorkerRecord {
 /** Decodes a worker's znode. Throws MarshallingError if the data is invalid. */
 export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
   try {
-    const read = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord>
+    const read = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord> & { times?: unknown }
     const { slots, labels, names, edition, pace, speculative, silent, crowded, browser } = read
     const areSlotsValid = Number.isSafeInteger(slots) && (slots as number) >= 0 && (slots as number) <= SLOTS_MAX
     const areNamesValid = Array.isArray(names) && names.every((name) => typeof name === 'string')
@@ -130,8 +156,9 @@ export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
         ...(speculative === true ? { speculative } : {}),
         ...(silent === true ? { silent } : {}),
         ...(crowded === true ? { crowded } : {}),
+        ...(read.stages === true ? { stages: true } : {}),
         ...(typeof browser === 'string' ? { browser } : {}),
-        ...readPace(pace),
+        ...readPace(read.times ?? pace),
         unknown: unknownFields(read, KNOWN),
       }
     }

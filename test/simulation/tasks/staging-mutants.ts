@@ -1,0 +1,191 @@
+import { editIn, type Mutant } from '../mutant.ts'
+import { tested } from './task-mutants.ts'
+
+const edit = editIn('src')
+
+const shownBy =
+  (test: string) =>
+  (name: string, why: string, file: string, find: string, replace: string): Mutant =>
+    tested(name, why, `tasks/${test}`, edit(file, find, replace))
+const staging = shownBy('staging')
+const forecast = shownBy('forecast')
+const prefetch = shownBy('prefetch')
+
+/** Each mutant removes one rule of staging, of the pace, or of work stealing. */
+export const STAGING_MUTANTS: readonly Mutant[] = [
+  staging(
+    'never-staged',
+    'a lease for a free slot is never staged',
+    'task-dispatcher/assignment',
+    'isAhead || isStaged',
+    'isAhead',
+  ),
+  staging(
+    'staged-under-the-old',
+    'a worker fetches first under a dispatcher of 0.6',
+    'task-worker/run-right',
+    'this.#asksBack = asksBack(lead)',
+    'this.#asksBack = true',
+  ),
+  staging(
+    'slot-before-files',
+    'a run takes its slot while it fetches',
+    'task-worker/task-run',
+    'if (staging !== null) await staging',
+    '',
+  ),
+  staging(
+    'shared-in-the-slot',
+    "a job's shared file is fetched in a slot",
+    'task-worker/task-run',
+    'if (job !== null) await',
+    'if (job !== null && false) await',
+  ),
+  staging(
+    'staged-has-a-timer',
+    'a staged lease is taken back during its fetch',
+    'task-dispatcher/forecast',
+    "if (state === 'prefetched') this.#timed",
+    "if (state !== 'started') this.#timed",
+  ),
+  staging(
+    'fetched-in-vain',
+    'a task whose files were fetched waits only a second for a slot',
+    'task-worker/task-run',
+    'this.#queued.times.fetch === undefined ||',
+    'true ||',
+  ),
+  staging(
+    'paused-keeps-fetching',
+    'a paused worker keeps the tasks whose files it fetches',
+    'task-worker/session-worker',
+    "if (run.isWaiting) run.end('Closing')",
+    'void run',
+  ),
+  staging(
+    'staged-behind-speculation',
+    'a staged task waits for a speculative run',
+    'task-worker/slots',
+    'void this.#preempt()',
+    'void 0',
+  ),
+  staging(
+    'holders-unread',
+    "the dispatcher ignores who holds a task's files",
+    'task-dispatcher/choose-worker',
+    'bytesFor?.(worker) ?? 0',
+    '0',
+  ),
+  staging(
+    'nothing-stolen',
+    'an idle worker gets no task that another one has not started',
+    'task-dispatcher/stealing',
+    'time < endsIn &&',
+    'false &&',
+  ),
+  staging(
+    'ask-unheard',
+    'a worker does not return a task that it is asked for',
+    'task-worker/task-run',
+    "else if (this.#startZxid === null) this.end('Closing')",
+    '',
+  ),
+  staging(
+    'guest-starts-twice',
+    'a task that a guest has received is returned',
+    'task-worker/task-run',
+    'if (this.#queued.isHandedOver)',
+    'if (false)',
+  ),
+  staging(
+    'guest-gets-the-returned',
+    'the input of a returned task is still sent to its guest',
+    'task-worker/guests/served-guest',
+    'isWanted: () => !sent.isAbandoned',
+    'isWanted: () => true',
+  ),
+  staging(
+    'guest-start-unwritten',
+    "a guest's start is not recorded",
+    'task-worker/guests/served-guest',
+    'call.queued?.begin()',
+    'void call',
+  ),
+  prefetch(
+    'stolen-by-the-slow',
+    'an idle worker takes a task that it would finish later',
+    'task-dispatcher/stealing',
+    'time < endsIn &&',
+    '',
+  ),
+  prefetch(
+    'recall-unasked',
+    'the dispatcher takes a lease without asking its worker',
+    'task-dispatcher/state',
+    'if (mustAsk)',
+    'if (false)',
+  ),
+  prefetch(
+    'late-start-under-the-old',
+    'a late start does not wait for its marker under a dispatcher of 0.6',
+    'task-worker/task-run',
+    '!right.isAskedFirst && clock',
+    'false && clock',
+  ),
+  forecast(
+    'lead-without-fetch',
+    'a lease leaves no earlier for a worker that must fetch',
+    'task-dispatcher/forecast',
+    '+ (1 + MARGIN_SHARE) * fetch',
+    '',
+  ),
+  forecast(
+    'delivery-keeps-slot',
+    'a run that delivers its result counts as having a slot',
+    'task-dispatcher/forecast',
+    'Math.max(0, counts.started - record.slots)',
+    '0',
+  ),
+  forecast(
+    'results-pile-up',
+    'a worker gets tasks however many results it has not delivered',
+    'task-dispatcher/forecast',
+    'delivering > DELIVERING_MAX * slots',
+    'false',
+  ),
+  forecast(
+    'staged-without-bound',
+    'a worker on a slow line fetches for ever more tasks',
+    'task-dispatcher/forecast',
+    'counts.fetching > slots &&',
+    'false &&',
+  ),
+  forecast(
+    'new-line-idles',
+    'a new worker fetches nothing during its first task',
+    'task-dispatcher/forecast',
+    'first?.bytes &&',
+    'false &&',
+  ),
+  forecast(
+    'transfers-uncounted',
+    "the tail rule counts only a worker's handler",
+    'task-dispatcher/tail',
+    'timeAt(line.pace, missingAt(worker).input > 0)',
+    'line.pace.duration',
+  ),
+  forecast(
+    'backlog-uncounted',
+    'the tail rule ignores the results that a worker has yet to deliver',
+    'task-dispatcher/tail',
+    'worker.used * Math.max(0, deliver - lag)',
+    '0',
+  ),
+  forecast(
+    'old-deliveries-uncounted',
+    'the deliveries of a worker of 0.6 seem to take no time',
+    'task-dispatcher/forecast',
+    '!line.record.stages &&',
+    'false &&',
+  ),
+]

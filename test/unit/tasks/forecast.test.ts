@@ -1,0 +1,106 @@
+// What the dispatcher concludes from the pace of its workers.
+import { expect, test } from 'vitest'
+import { fromUtf8 } from '../../../src/base/bytes.ts'
+import { Forecast, type ForecastRun } from '../../../src/task-dispatcher/forecast.ts'
+import { DispatcherState } from '../../../src/task-dispatcher/state.ts'
+import { decodeWorker, encodeWorker, type WorkerPace } from '../../../src/task-model/records/worker-record.ts'
+import { PaceMeter } from '../../../src/task-worker/pace-meter.ts'
+import { newFacts } from './task-facts.ts'
+
+const PACE: WorkerPace = { duration: 1000, lag: 40, fetch: 0, deliver: 100 }
+const MB = 1_000_000
+const WORKER = { slots: 1, labels: {}, names: ['a'], stages: true }
+
+/** Returns when a worker with one slot and these leases, all from the time 0, gets its next one. */
+function dueAt(pace: WorkerPace | undefined, ...leases: (readonly [ForecastRun['state'], bytes?: number])[]): number {
+  const forecast = new Forecast()
+  forecast.worker('w', { ...WORKER, pace })
+  for (const [at, [state, bytes]] of leases.entries())
+    forecast.leased({ wid: 'w', id: `t${at}`, attempt: 0 }, state, bytes)
+  return forecast.lineOf('w')?.dueAt ?? Number.NaN
+}
+const NEVER = Number.POSITIVE_INFINITY
+const started = (count: number) => Array.from({ length: count }, () => ['started'] as const)
+
+test('a lease leaves earlier by the time of a fetch and its margin', () => {
+  expect(dueAt(PACE, ['started']) - dueAt({ ...PACE, fetch: 400 }, ['started'])).toBe(500)
+})
+
+test('a run that delivers its result has no slot, but only a few results may pile up', () => {
+  expect(dueAt(PACE, ...started(4))).toBe(dueAt(PACE, ['started']))
+  expect(dueAt(PACE, ...started(5))).toBe(NEVER)
+})
+
+test('a worker fetches for one task more than it has slots, or for more if their files are small', () => {
+  const pace = { ...PACE, fetch: 5000 }
+  expect(dueAt(pace, ['started'], ['staged', 3 * MB])).toBeLessThan(NEVER)
+  expect(dueAt(pace, ['started'], ['staged', 3 * MB], ['staged', 3 * MB])).toBe(NEVER)
+  expect(dueAt(pace, ['started'], ['staged', 1000], ['staged', 1000])).toBeLessThan(NEVER)
+})
+
+test('a new worker gets a second lease when its first staged one starts, and no third', () => {
+  expect(dueAt(undefined, ['staged', MB])).toBe(NEVER)
+  expect(dueAt(undefined, ['started', MB])).toBe(0)
+  expect(dueAt(undefined, ['started', MB], ['started', MB])).toBe(NEVER)
+  expect(dueAt(undefined, ['started'])).toBe(NEVER)
+})
+
+test.each([
+  [true, 100],
+  [undefined, 3000],
+])('the dispatcher times the deliveries only of a worker of 0.6; stages: %s', (stages, deliver) => {
+  const forecast = new Forecast()
+  const lease = { wid: 'w', id: 't', attempt: 0 }
+  forecast.worker('w', { ...WORKER, stages, pace: PACE })
+  forecast.leased(lease, 'started')
+  forecast.tick(40 + 1000 + 3000 + 40)
+  forecast.leaseGone(lease, true)
+  expect(forecast.paceOf('w').deliver).toBe(deliver)
+})
+
+test.each([
+  ['fetch', undefined, 'slow'],
+  ['fetch', [{ id: 'f', size: MB }], undefined],
+  ['deliver', undefined, undefined],
+])('a slow %s keeps the last task, with the files %j, from a free worker if it applies', (part, files, wid) => {
+  const state = new DispatcherState(null)
+  state.worker('fast', { ...WORKER, pace: PACE }, 0)
+  state.worker('slow', { ...WORKER, pace: { ...PACE, [part]: 10_000 } }, 0)
+  state.record(newFacts('first', 1))
+  state.lease({ wid: 'fast', id: 'first', attempt: 0 })
+  state.record({ ...newFacts('last', 2), files })
+  expect(state.orders(0).assigns[0]?.wid).toBe(wid)
+})
+
+test('a worker gets none of the last tasks while earlier results would hold it up', () => {
+  const state = new DispatcherState(null)
+  state.worker('fast', { ...WORKER, pace: PACE }, 0)
+  state.worker('slow', { ...WORKER, slots: 4, pace: { ...PACE, deliver: 3000 } }, 0)
+  for (let at = 1; at <= 5; at++) state.record(newFacts(`t${at}`, at))
+  expect(state.orders(0).assigns.filter(({ wid }) => wid === 'slow')).toHaveLength(2)
+})
+
+test('of two free workers, the one with the better pace gets a task', () => {
+  const state = new DispatcherState(null)
+  state.worker('fast', { ...WORKER, pace: PACE }, 0)
+  state.worker('slower', { ...WORKER, pace: { ...PACE, duration: 1300 } }, 0)
+  state.record(newFacts('task', 1))
+  expect(state.orders(0).assigns[0]?.wid).toBe('fast')
+})
+
+test('the meter keeps handler, fetch and delivery apart, and a run without a fetch changes no fetch', () => {
+  let now = 0
+  const meter = new PaceMeter({ now: () => now, after: () => () => undefined })
+  meter.wrote(40)
+  meter.ran({ duration: 1000, fetch: 5000, deliver: 100 })
+  now += 1000
+  expect(meter.ran({ duration: 1000, deliver: 100 })).toBe(false)
+  expect(meter.pace).toEqual({ ...PACE, fetch: 5000 })
+})
+
+test('a dispatcher of 0.6 finds some of the transfers in the lag, as it expects', () => {
+  const pace = { ...PACE, fetch: 5000 }
+  const data = encodeWorker({ ...WORKER, pace })
+  expect(JSON.parse(fromUtf8(data)).pace).toEqual({ duration: 1000, lag: 340 })
+  expect(decodeWorker(data).pace).toEqual(pace)
+})
