@@ -14,17 +14,24 @@ import { machine, median } from './report.ts'
 const PHOTOS = 60
 /** So many of the photos differ. Each is still a file of its own. */
 const MOTIFS = 6
-const CONTENDERS = ['workerpool', 'addAll', 'map'] as const
+const WAYS = ['addAll', 'map'] as const
 
 type Here = Window & { photos: PhotosPage }
 type Round = Conversion & { readonly peak: number }
 
 /**
  * Converts JPEGs from the disk to WebP in two Web Workers: by workerpool and by one tab, in turns,
- * each time in a new browser. A number after the command sets the rounds.
+ * each time in a new browser. A number after the command sets the rounds, and `addAll` or `map`
+ * chooses one of the tab's ways.
  */
 export async function benchPhotos(): Promise<void> {
-  const rounds = Number(process.argv[3] ?? 3)
+  const words = process.argv.slice(3)
+  const isCount = (word: string): boolean => /^[1-9]\d*$/.test(word)
+  const unknown = words.find((word) => !isCount(word) && !WAYS.some((way) => way === word))
+  if (unknown !== undefined) throw new RangeError(`"${unknown}" is no number of rounds, nor ${WAYS.join(' or ')}.`)
+  const rounds = Number(words.find(isCount) ?? 3)
+  const ways = WAYS.filter((way) => words.includes(way) || words.every(isCount))
+  const contenders = ['workerpool', ...ways] as const
   const load = loadavg()
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-photos-'))
   const config = {
@@ -52,9 +59,9 @@ export async function benchPhotos(): Promise<void> {
   }
   try {
     const files = await inNewBrowser((page) => writePhotos(page, folder))
-    const results = CONTENDERS.map((): Round[] => [])
+    const results = contenders.map((): Round[] => [])
     for (let round = 0; round < rounds; round++) {
-      for (const [at, name] of CONTENDERS.entries()) {
+      for (const [at, name] of contenders.entries()) {
         const result = await inNewBrowser(async (page, profile) => {
           await page.setInputFiles('input', files)
           return withPeakMemory(profile, () =>
@@ -67,6 +74,7 @@ export async function benchPhotos(): Promise<void> {
     if (new Set(results.flat().map(({ bytes }) => bytes)).size !== 1) throw new Error('The results differ.')
     console.log(machine(load, [`Chromium ${version}`]))
     report(
+      contenders,
       results,
       files.reduce((sum, file) => sum + statSync(file).size, 0),
     )
@@ -86,9 +94,9 @@ async function writePhotos(page: Page, folder: string): Promise<string[]> {
   })
 }
 
-function report(results: readonly (readonly Round[])[], bytes: number): void {
-  console.log(`| ${PHOTOS} photos, ${Math.round(bytes / 1e6)} MB; medians | ${CONTENDERS.join(' | ')} |`)
-  console.log(`|${' --- |'.repeat(CONTENDERS.length + 1)}`)
+function report(contenders: readonly string[], results: readonly (readonly Round[])[], bytes: number): void {
+  console.log(`| ${PHOTOS} photos, ${Math.round(bytes / 1e6)} MB; medians | ${contenders.join(' | ')} |`)
+  console.log(`|${' --- |'.repeat(contenders.length + 1)}`)
   const rows = [
     ['whole job, s', 'took', 1000],
     ['first result, s', 'firstResult', 1000],

@@ -1,4 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Tab } from '../../test/integration/devices/device.ts'
+import { SETTLED_AFTER } from '../workload.ts'
 import { withBrowserPool } from './browser-pool.ts'
 import type { Job, JobResult } from './virtual-job.ts'
 
@@ -11,6 +13,7 @@ type BrowserResult = Pick<JobResult, 'ideal' | 'took' | 'extraRuns'>
  */
 export const runBrowserJobs = (job: BrowserJob, rounds: number): Promise<readonly BrowserResult[]> =>
   withBrowserPool(job, async (tabs) => {
+    await sleep(SETTLED_AFTER)
     const results: BrowserResult[] = []
     // Each round has a new queue, so that its workers have to measure their pace again.
     for (let round = 0; round < rounds; round++) results.push(await runJob(tabs, `job${round}`, job))

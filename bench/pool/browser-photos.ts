@@ -1,47 +1,34 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Tab } from '../../test/integration/devices/device.ts'
 import type { Network } from '../../test/integration/devices/network.ts'
-import { percentile } from '../report.ts'
+import { type CpuUse, measureCpu } from './browser-cpu.ts'
+import { startWrites } from './browser-writes.ts'
 import { idealOf, PHOTO_BYTES, PHOTO_MS, type PhotoJob, type PhotoResult, RESULT_BYTES } from './photo-job.ts'
 
 export interface BrowserPhotoResult extends PhotoResult {
   /** The 95th percentile of small writes on the device where it is highest, in milliseconds. */
-  readonly idleWrite: number
   readonly busyWrite: number
   readonly lostSessions: number
   /** How many tasks each worker has run. */
   readonly runs: readonly number[]
+  /** Milliseconds from the last second in which the origin used a tenth of its uplink to the end. */
+  readonly idleAtEnd: number
+  readonly cpu: CpuUse
 }
 
-type Here = Window & { finish(): Promise<number>; stopWriting(): Promise<readonly number[]> }
+type Here = Window & { finish(): Promise<number> }
 
-/** Lets each tab write a small node three times a second. The returned function ends that. */
-async function startWrites(tabs: readonly Tab[]): Promise<() => Promise<number>> {
-  const start = async (path: string): Promise<void> => {
-    await window.keeper.create(path, null, { ifMissing: true })
-    const times: Promise<number>[] = []
-    const timer = setInterval(() => {
-      const began = performance.now()
-      const took = (): number => performance.now() - began
-      times.push(window.keeper.setData(path, 'x').then(took, took))
-    }, 333)
-    const stopWriting = (): Promise<readonly number[]> => {
-      clearInterval(timer)
-      return Promise.all(times)
-    }
-    Object.assign(window, { stopWriting })
-  }
-  await Promise.all(tabs.map((tab) => tab.evaluate(start, `/${tab.device}`)))
-  return async () => {
-    const all = await Promise.all(tabs.map((tab) => tab.evaluate(() => (window as unknown as Here).stopWriting())))
-    return Math.max(
-      ...all.map((times) =>
-        percentile(
-          times.toSorted((a, b) => a - b),
-          0.95,
-        ),
-      ),
-    )
+/** The returned function reports for how many milliseconds the uplink has been nearly idle. */
+function watchUplink(sent: () => number, mbit: number): () => number {
+  let busyAt = performance.now()
+  let before = sent()
+  const timer = setInterval(() => {
+    const total = sent()
+    if (total - before > (mbit * 125_000) / 10) busyAt = performance.now()
+    before = total
+  }, 1000).unref()
+  return () => {
+    clearInterval(timer)
+    return performance.now() - busyAt
   }
 }
 
@@ -69,9 +56,6 @@ export async function runBrowserPhotos(
   }
   const workers = tabs.slice(job.worksAtOrigin ? 0 : 1)
   for (const tab of workers) await tab.evaluate(offer, name, PHOTO_MS, RESULT_BYTES)
-  const stopIdle = await startWrites(tabs)
-  await sleep(10_000)
-  const idleWrite = await stopIdle()
 
   const [sessionsBefore, sentBefore] = [await sessions(), network.sentBy(origin.device)]
   const add = async (queue: string, count: number, bytes: number): Promise<number> => {
@@ -81,7 +65,14 @@ export async function runBrowserPhotos(
     return performance.now() - began
   }
   const stopBusy = await startWrites(tabs)
+  const cpuUse = measureCpu(
+    network,
+    tabs.map(({ device }) => device),
+  )
+  const stopWatching = watchUplink(() => network.sentBy(origin.device), job.mbit)
   const took = await origin.evaluate(add, name, job.photos, PHOTO_BYTES)
+  const idleAtEnd = stopWatching()
+  const cpu = cpuUse()
   const busyWrite = await stopBusy()
   const left = (network.sentBy(origin.device) - sentBefore) / (1.08 * job.photos * PHOTO_BYTES)
   const runs = await Promise.all(workers.map((tab) => tab.evaluate(() => (window as unknown as Here).finish())))
@@ -92,7 +83,8 @@ export async function runBrowserPhotos(
     took,
     left,
     ranAtOrigin,
-    idleWrite,
+    idleAtEnd,
+    cpu,
     busyWrite,
     lostSessions,
     runs,

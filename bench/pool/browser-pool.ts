@@ -1,14 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Device, startChromium, type Tab } from '../../test/integration/devices/device.ts'
 import { optionsOf } from '../../test/integration/devices/ground.ts'
 import { openKeeper } from '../../test/integration/devices/in-tab.ts'
 import { Network } from '../../test/integration/devices/network.ts'
 import { buildPages } from '../../test/integration/devices/pages.ts'
 import { servePages, serveSignal, signalUrl } from '../../test/integration/devices/stations.ts'
-import { SETTLED_AFTER } from '../workload.ts'
 
 export interface BrowserPoolShape {
   readonly devices: number
@@ -45,7 +43,6 @@ export async function withBrowserPool<T>(
       await openKeeper(tab, { ...optionsOf('pool', signalUrl(network, 'server')), iceServers: [] })
       tabs.push(tab)
     }
-    await sleep(SETTLED_AFTER)
     return await use(tabs, network)
   } finally {
     await Promise.all(devices.map((device) => device.close()))

@@ -1,13 +1,21 @@
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { missing } from '../../test/integration/devices/requirements.ts'
 import { machine } from '../report.ts'
+import { cpuLine } from './browser-cpu.ts'
 import { runBrowserPhotos } from './browser-photos.ts'
 import { withBrowserPool } from './browser-pool.ts'
+import { startWrites } from './browser-writes.ts'
 import type { PhotoJob, PhotoResult } from './photo-job.ts'
 import { runVirtualModel, runVirtualPhotos } from './virtual-files.ts'
 
 const LINE = { roundTrip: 80, mbit: 20 }
+/** At the full rate, four browsers and the emulated network would saturate two cores. */
+const BROWSERS_LINE = { ...LINE, mbit: 10 }
+
+const PARTS = ['virtual', 'browsers', 'loss']
+const WORDS = [...PARTS, 'origin', 'remote']
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
@@ -17,13 +25,41 @@ function lineOf({ photos, worksAtOrigin }: PhotoJob, { ideal, took, left, ranAtO
   return `${(ideal / took).toFixed(2)}  ${photos} photos, ${origin}: ${times}, each left it ${left.toFixed(2)} times`
 }
 
+/** Runs a job for each entry of `origins`, which says whether the origin has a worker. */
+async function runInBrowsers(loss: number, origins: readonly boolean[]): Promise<void> {
+  const target = `target without a worker at the origin: ${loss === 0 ? 0.85 : 0.7}`
+  console.log(`In four Chromiums at ${BROWSERS_LINE.mbit} Mbit/s, with ${100 * loss} % of packets lost (${target}):`)
+  await withBrowserPool({ ...BROWSERS_LINE, devices: 4, loss }, async (tabs, network) => {
+    // The last tab may still be loading its scripts and opening its links.
+    await sleep(5000)
+    const stopWrites = await startWrites(tabs)
+    await sleep(7000)
+    const idleWrite = await stopWrites()
+    for (const worksAtOrigin of origins) {
+      const job = { ...BROWSERS_LINE, photos: 16, worksAtOrigin }
+      const result = await runBrowserPhotos(tabs, network, `photos-${worksAtOrigin}`, job)
+      const writes = `${Math.round(result.busyWrite)} ms, and ${Math.round(idleWrite)} ms on idle links`
+      const lines = [
+        lineOf(job, result),
+        `a write took ${writes} (p95); ${result.lostSessions} sessions lost`,
+        `the workers ran ${result.runs.join(', ')} tasks; the uplink was idle for the last ${seconds(result.idleAtEnd)}`,
+        cpuLine(result.cpu, job.photos),
+      ]
+      console.log(lines.join('\n      '))
+    }
+  })
+}
+
 /**
- * Measures jobs with files behind uplinks of 20 Mbit/s that are 80 ms apart. `virtual`, `browsers`
- * or `loss` after the command chooses one part.
+ * Measures jobs with files between devices that are 80 ms apart. The words `virtual`, `browsers` and
+ * `loss` after the command choose parts. In browsers, `origin` chooses the job with a worker at the
+ * origin, and `remote` the one without.
  */
 export async function benchPoolFiles(): Promise<void> {
-  const part = process.argv[3]
-  const has = (name: string): boolean => part === undefined || part === name
+  const words = process.argv.slice(3)
+  const unknown = words.find((word) => !WORDS.includes(word))
+  if (unknown !== undefined) throw new RangeError(`There is no part "${unknown}". Choose from: ${WORDS.join(' ')}`)
+  const has = (part: string): boolean => words.includes(part) || !PARTS.some((one) => words.includes(one))
   const load = loadavg()
   if (has('virtual')) {
     // The tasks of a batch share their signals, and Node would warn of each.
@@ -42,21 +78,11 @@ export async function benchPoolFiles(): Promise<void> {
       )
     }
   }
-  if (part === 'virtual') return
+  if (!has('browsers') && !has('loss')) return
   const lacks = await missing(new Set(['ip', 'python3']))
   if (lacks.length > 0) return console.log(`Nothing is measured in browsers. ${lacks.join(' ')}`)
-  for (const loss of [...(has('browsers') ? [0] : []), ...(has('loss') ? [0.01] : [])]) {
-    const targets = loss === 0 ? ' (targets: 0.75, and 300 ms more for a write)' : ''
-    console.log(`In four Chromiums, with ${100 * loss} % of packets lost${targets}:`)
-    await withBrowserPool({ ...LINE, devices: 4, loss }, async (tabs, network) => {
-      for (const worksAtOrigin of [true, false]) {
-        const job = { ...LINE, photos: 24, worksAtOrigin }
-        const result = await runBrowserPhotos(tabs, network, `photos-${worksAtOrigin}`, job)
-        const writes = `${Math.round(result.busyWrite)} ms, and ${Math.round(result.idleWrite)} ms on idle links`
-        console.log(`${lineOf(job, result)}\n      a write took ${writes} (p95); ${result.lostSessions} sessions lost`)
-        console.log(`      the workers ran ${result.runs.join(', ')} tasks`)
-      }
-    })
-  }
+  const origins = words.includes('origin') === words.includes('remote') ? [true, false] : [words.includes('origin')]
+  if (has('browsers')) await runInBrowsers(0, origins)
+  if (has('loss')) await runInBrowsers(0.01, origins)
   console.log(machine(load, []))
 }

@@ -5,10 +5,10 @@ import { SECRET } from '../../test/integration/devices/ground.ts'
 import { inspect, openKeeper, until } from '../../test/integration/devices/in-tab.ts'
 import type { Network } from '../../test/integration/devices/network.ts'
 import { signalUrl } from '../../test/integration/devices/stations.ts'
+import { type CpuUse, measureCpu } from './browser-cpu.ts'
+import { startWrites } from './browser-writes.ts'
 
-export const HANDLER_MS = 700
 const RESULT_BYTES = 200_000
-const LAPTOP_MBIT = 50
 const SETUP_WITHIN = 90_000
 const ANSWER_WITHIN = 10_000
 
@@ -20,13 +20,19 @@ export interface Setup {
   readonly photos: readonly string[]
   /** The milliseconds after which a job is given up. */
   readonly deadline: number
+  /** How long the handler sleeps, in milliseconds. */
+  readonly handlerMs: number
+  /** The rate of the laptop's line in each direction. */
+  readonly mbit: number
+  /** True if the last device makes small writes during the job. */
+  readonly hasWrites: boolean
 }
 
 export interface SecondDevice {
   readonly name: string
   readonly route: 'direct' | 'relayed'
-  /** The rate of its line in each direction. */
-  readonly mbit: number
+  /** The rate of its line in each direction. Default: the laptop's. */
+  readonly mbit?: number
   readonly hasWorker: boolean
   /** The storage quota in bytes. Default: the browser's. */
   readonly quota?: number
@@ -48,6 +54,9 @@ export interface Measurement extends Readonly<Tally> {
   readonly problem: string | null
   /** The bytes that the browsers sent during the job, with the headers of their packets. */
   readonly sentBytes: number
+  readonly cpu: CpuUse
+  /** The 95th percentile of the small writes in milliseconds, or null if there were none. */
+  readonly write: number | null
   readonly notices: readonly string[]
 }
 
@@ -109,12 +118,12 @@ async function choosePhotos({ page }: ChromiumTab, paths: readonly string[]): Pr
 
 /** Opens the keepers and workers, and waits until the laptop leads and has the intended link. */
 async function prepare(setup: Setup, tabs: readonly ChromiumTab[], second: SecondDevice | null): Promise<void> {
-  const { network, origin, photos } = setup
+  const { network, origin, photos, handlerMs } = setup
   const [laptop, other] = tabs as [ChromiumTab, ChromiumTab?]
   const ensemble = second === null ? 'alone' : `${second.name}-${second.route}`
   const options = { ensemble, signaling: [signalUrl(network, 'server')], secret: SECRET, iceServers: [] }
   await openKeeper(laptop, { ...options, device: 'laptop' })
-  await laptop.evaluate(offerWorker, HANDLER_MS, RESULT_BYTES)
+  await laptop.evaluate(offerWorker, handlerMs, RESULT_BYTES)
   await choosePhotos(laptop, photos)
   if (second === null || other === undefined) return
   if (second.quota !== undefined) {
@@ -122,7 +131,7 @@ async function prepare(setup: Setup, tabs: readonly ChromiumTab[], second: Secon
     await session.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: second.quota })
   }
   await openKeeper(other, { ...options, device: second.name })
-  if (second.hasWorker) await other.evaluate(offerWorker, HANDLER_MS, RESULT_BYTES)
+  if (second.hasWorker) await other.evaluate(offerWorker, handlerMs, RESULT_BYTES)
   await until(`a ${second.route} link, and the vote at the server`, SETUP_WITHIN / 2, async () => {
     const { role, replica, voters, links } = await inspect(laptop)
     const link = links.find(({ route }) => route === second.route)
@@ -131,21 +140,28 @@ async function prepare(setup: Setup, tabs: readonly ChromiumTab[], second: Secon
   })
 }
 
-async function measure({ network, deadline }: Setup, tabs: readonly Tab[]): Promise<Measurement> {
+async function measure({ network, deadline, hasWrites }: Setup, tabs: readonly Tab[]): Promise<Measurement> {
   const laptop = tabs[0] as Tab
   const sent = (): number => tabs.reduce((sum, { device }) => sum + network.sentBy(device), 0)
   const ask = <T>(question: () => T): Promise<Awaited<T>> =>
     within(ANSWER_WITHIN, 'An answer', laptop.evaluate(question))
+  const stopWrites = hasWrites ? await startWrites(tabs.slice(-1)) : null
   const sentBefore = sent()
+  const cpuUse = measureCpu(
+    network,
+    tabs.map(({ device }) => device),
+  )
   const ending = laptop.evaluate(convertPhotos, RESULT_BYTES).then(
     () => null,
     (error: Error) => `FAILED (${error.message.split('\n', 1)[0]})`,
   )
   const problem = await Promise.race([ending, sleep(deadline, `UNFINISHED after ${deadline / 1000} s`, { ref: false })])
   const sentBytes = sent() - sentBefore
-  const seen = await ask(() => ({ ...window.photoTally, notices: window.notices }))
-  if (problem === null) return { ...seen, sentBytes, problem }
-  return { ...seen, sentBytes, problem: `${problem}, report ${await ask(reportOfJob).catch(String)}` }
+  const cpu = cpuUse()
+  const write = stopWrites && (await within(ANSWER_WITHIN, 'A write', stopWrites()))
+  const seen = { ...(await ask(() => ({ ...window.photoTally, notices: window.notices }))), sentBytes, cpu, write }
+  if (problem === null) return { ...seen, problem }
+  return { ...seen, problem: `${problem}, report ${await ask(reportOfJob).catch(String)}` }
 }
 
 /** Each call has new browsers and a new ensemble, so that no copy of an earlier job uses the line. */
@@ -164,8 +180,8 @@ export async function runBeside(setup: Setup, second: SecondDevice | null): Prom
     await within(SETUP_WITHIN, 'The setup', prepare(setup, tabs, second))
     // The pages load their scripts at full speed, as from a cache.
     await Promise.all(tabs.map(({ page }) => page.waitForNetworkIdle({ concurrency: 2 })))
-    network.limit('laptop', LAPTOP_MBIT)
-    if (second !== null) network.limit('second', second.mbit)
+    network.limit('laptop', setup.mbit)
+    if (second !== null) network.limit('second', second.mbit ?? setup.mbit)
     return await measure(setup, tabs)
   } finally {
     for (const device of devices) device.kill()

@@ -1,0 +1,37 @@
+import type { Tab } from '../../test/integration/devices/device.ts'
+import { percentile } from '../report.ts'
+
+type Here = Window & { stopWriting(): Promise<readonly number[]> }
+
+/**
+ * Lets each tab write a small node three times a second. The returned function ends that, and
+ * resolves with the writes' 95th percentile in the tab where it is highest, in milliseconds.
+ */
+export async function startWrites(tabs: readonly Tab[]): Promise<() => Promise<number>> {
+  const start = async (path: string): Promise<void> => {
+    await window.keeper.create(path, null, { ifMissing: true })
+    const times: Promise<number>[] = []
+    const timer = setInterval(() => {
+      const began = performance.now()
+      const took = (): number => performance.now() - began
+      times.push(window.keeper.setData(path, 'x').then(took, took))
+    }, 333)
+    const stopWriting = (): Promise<readonly number[]> => {
+      clearInterval(timer)
+      return Promise.all(times)
+    }
+    Object.assign(window, { stopWriting })
+  }
+  await Promise.all(tabs.map((tab) => tab.evaluate(start, `/${tab.device}`)))
+  return async () => {
+    const all = await Promise.all(tabs.map((tab) => tab.evaluate(() => (window as unknown as Here).stopWriting())))
+    return Math.max(
+      ...all.map((times) =>
+        percentile(
+          times.toSorted((a, b) => a - b),
+          0.95,
+        ),
+      ),
+    )
+  }
+}
