@@ -34,7 +34,8 @@ async function withAncestors(logReserve: () => number, ensemble: EnsembleId, for
   const stores = await Promise.all([...ids].map(storeOf))
   const [own] = stores as [FileStore]
   return {
-    find: async (id) => (await Promise.all(stores.map((store) => store.find(id)))).find(Boolean) ?? null,
+    find: async (id, purpose) =>
+      (await Promise.all(stores.map((store) => store.find(id, purpose)))).find(Boolean) ?? null,
     draft: reservingDraft(own, (wanted) => freeSpace(wanted, wanted), logReserve),
     ids: async () => (await Promise.all(stores.map(idsOf))).flat(),
     remove: async (id) => void (await Promise.all(stores.map((store) => store.remove(id)))),

@@ -9,8 +9,9 @@ type Bytes = Uint8Array<ArrayBuffer>
 
 /**
  * How many pieces are read from the content in one call, because each read has a high fixed cost.
+ * A photo needs a single read, and so never pauses.
  */
-const READ_TOGETHER = 4
+const READ_TOGETHER = 8
 
 /**
  * Copies content into the store, in *pieces* of a fixed size, and returns the concatenated digests

@@ -2,7 +2,7 @@ import { equalBytes, utf8 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
 import { DIGEST_BYTES, pieceCount, pieceSpan } from './pieces.ts'
-import { type Draft, type FileStore, type HeldFile, noRoom, type StoredFile } from './store.ts'
+import { type Draft, type FileStore, type FindPurpose, type HeldFile, noRoom, type StoredFile } from './store.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 type Soon<T> = T | Promise<T>
@@ -24,7 +24,7 @@ export interface ReadableFile {
  */
 export interface Folder {
   /** Resolves with null if there is no such file. */
-  find(name: string): Promise<ReadableFile | null>
+  find(name: string, purpose?: FindPurpose): Promise<ReadableFile | null>
   /** Opens a file for exclusive writing, and creates it if it is missing. */
   open(name: string): Promise<OpenFile>
   /** Idempotent. */
@@ -89,8 +89,8 @@ export class FolderStore implements FileStore {
   }
 
   /** Returns the file, or null if it is missing or incomplete. */
-  async find(id: string): Promise<StoredFile | null> {
-    const file = await this.#folder.find(id)
+  async find(id: string, purpose?: FindPurpose): Promise<StoredFile | null> {
+    const file = await this.#folder.find(id, purpose)
     const length = file?.size ?? 0
     if (file === null || length < TAIL_BYTES) return null
     const tail = await file.read(length - TAIL_BYTES, length).catch(unlessBeingWritten)

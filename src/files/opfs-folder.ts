@@ -1,6 +1,7 @@
 import { swallow } from '../base/debug.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
 import type { Folder, OpenFile, ReadableFile } from './folder-store.ts'
+import type { FindPurpose } from './store.ts'
 
 /** How many bytes this origin may still store. */
 export async function quotaLeft(): Promise<number> {
@@ -45,26 +46,29 @@ function bytesOf(opened: FileSystemSyncAccessHandle, from: number, to: number): 
 
 /** A file up to this size in bytes is read whole, because each access has a high fixed cost. */
 const READ_WHOLE_MAX: number = 4 * 1024 * 1024
+/** Otherwise this many bytes at its end are read, which hold the digests of up to 127 pieces. */
+const READ_END = 4096
 
-async function readable(file: FileSystemFileHandle): Promise<ReadableFile> {
-  const whole = await reading(file, (opened) => {
-    const size = opened.getSize()
-    return size <= READ_WHOLE_MAX ? bytesOf(opened, 0, size) : null
-  })
-  if (whole !== null) {
-    return {
-      size: whole.length,
-      whole,
-      read: async (from, to) => whole.slice(from, to),
-      content: async (to) => new Blob([whole.subarray(0, to)]),
-    }
+async function readable(file: FileSystemFileHandle, purpose?: FindPurpose): Promise<ReadableFile> {
+  let snapshot: Promise<File> | undefined
+  const asBlob = (): Promise<File> => {
+    snapshot ??= file.getFile()
+    return snapshot
   }
-  const content = await file.getFile()
-  // The fallback through a Blob is about fifty times slower than the sync access handle.
-  const read = async (from: number, to: number): Promise<Uint8Array<ArrayBuffer>> =>
-    (await reading(file, (opened) => bytesOf(opened, from, to))) ??
-    new Uint8Array(await content.slice(from, to).arrayBuffer())
-  return { size: content.size, read, content: (to) => durableCopy(content.slice(0, to), read) }
+  const { size, end } = (await reading(file, (opened) => {
+    const size = opened.getSize()
+    const isWhole = size <= (purpose === 'lookup' ? READ_END : READ_WHOLE_MAX)
+    return { size, end: bytesOf(opened, isWhole ? 0 : size - READ_END, size) }
+  })) ?? { size: (await asBlob()).size, end: new Uint8Array(0) }
+  const endAt = size - end.length
+  const read = async (from: number, to: number): Promise<Uint8Array<ArrayBuffer>> => {
+    if (from >= endAt) return end.slice(from - endAt, to - endAt)
+    const bytes = await reading(file, (opened) => bytesOf(opened, from, to))
+    // The fallback through a Blob is about fifty times slower than the sync access handle.
+    return bytes ?? new Uint8Array(await (await asBlob()).slice(from, to).arrayBuffer())
+  }
+  if (endAt === 0) return { size, whole: end, read, content: async (to) => new Blob([end.subarray(0, to)]) }
+  return { size, read, content: async (to) => durableCopy((await asBlob()).slice(0, to), read) }
 }
 
 /** The largest file that `durableCopy` copies, in bytes. A larger one is read lazily from disk. */
@@ -127,9 +131,11 @@ export async function privateFolder(path: readonly string[]): Promise<Folder | n
     return at
   }
   const inside = <T>(otherwise: T, act: (here: FileSystemDirectoryHandle) => Promise<T>): Promise<T> =>
-    ifExists(otherwise, () => inFolder(false, act))
+    // The inner `ifExists` keeps a missing file from causing a retry with a new handle.
+    ifExists(otherwise, () => inFolder(false, (here) => ifExists(otherwise, () => act(here))))
   return {
-    find: (name) => inside<ReadableFile | null>(null, async (here) => readable(await here.getFileHandle(name))),
+    find: (name, purpose) =>
+      inside<ReadableFile | null>(null, async (here) => readable(await here.getFileHandle(name), purpose)),
     open: (name): Promise<OpenFile> =>
       inFolder(true, async (here) =>
         keepReachable(await here.getFileHandle(name, { create: true }), (file) => file.createSyncAccessHandle()),
