@@ -55,7 +55,7 @@ export interface LaneEnds<Channel, Port> {
 export interface SendRound {
   readonly bytes: number
   readonly ms: number
-  /** True if data was waiting inside SCTP at half of the acknowledgements or more. */
+  /** True if data was waiting inside SCTP at most of the acknowledgements. */
   readonly isBacklogged: boolean
 }
 

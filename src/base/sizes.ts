@@ -11,6 +11,9 @@ export const packetBytesMax = 0xfffff
  */
 export const frameBytesMax = 16 * 1024
 
+/** One frame of a file on a fast link between browsers. All of them accept this size (RFC 8841). */
+export const fileFrameBytesMax = 64 * 1024
+
 /**
  * One reassembled message from a peer, or one response to a client. A batch of proposals always
  * fits, because it exceeds `batchBytesMax` by less than one transaction.

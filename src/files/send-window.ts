@@ -11,6 +11,17 @@ const MOST = 2 * 1024 * 1024
 const TARGET_MIN = 3
 const TARGET_MAX = 40
 
+/**
+ * A thread that waits for a core delays frames just as a queue does, but only some of them. So a
+ * round may halve the window only if this many frames in a row were late, or all frames of so many
+ * milliseconds. Until then it keeps at least the share KEPT_IN_DOUBT.
+ */
+const LATE_FRAMES = 16
+const LATE_FOR = 500
+const KEPT_IN_DOUBT = 0.875
+/** A frame carries this many milliseconds of the link's rate, within the bounds of `frameBytes`. */
+const FRAME_MS = 5
+
 /** Returns the target queueing delay for a link with this minimum round-trip time. */
 export const targetDelay = (base: number): number => Math.min(TARGET_MAX, Math.max(TARGET_MIN, base / 2))
 
@@ -42,6 +53,9 @@ export class SendWindow {
    */
   #delay = Number.POSITIVE_INFINITY
   #fitting = 0
+  /** How many frames in a row have exceeded the target delay, and when the first of them arrived. */
+  #lateFrames = 0
+  #lateSince = 0
 
   get bytes(): number {
     return this.#bytes
@@ -49,6 +63,15 @@ export class SendWindow {
 
   get isLeast(): boolean {
     return this.#bytes === LEAST
+  }
+
+  /**
+   * Returns the size for the next frame on a link with this minimum round-trip time. Each frame has
+   * a high fixed cost in CPU time, so a fast link gets larger ones, up to a quarter of the window.
+   */
+  frameBytes(base: number | null): number {
+    const bytes = Math.floor(this.#bytes * Math.min(1 / 4, FRAME_MS / (base ?? 0)))
+    return Math.min(LIMITS.fileFrameBytesMax, Math.max(LIMITS.frameBytesMax, bytes))
   }
 
   /**
@@ -64,16 +87,19 @@ export class SendWindow {
   sample({ base, delay, inFlight }: DelaySample, now: number): void {
     const target = targetDelay(base)
     this.#delay = Math.min(this.#delay, delay)
+    this.#lateFrames = delay > target ? this.#lateFrames + 1 : 0
+    if (this.#lateFrames <= 1) this.#lateSince = now
     // Bytes are sent in whole frames, so a window grows from its own size if less than a frame of
     // it was unused. On a long path, a smaller step would never add a frame.
-    const isFull = delay <= target && inFlight + LIMITS.frameBytesMax >= this.#bytes
+    const isFull = delay <= target && inFlight + this.frameBytes(base) >= this.#bytes
     const used = isFull ? Math.max(inFlight, this.#bytes) : inFlight
     // Scale that to the size that would give the target delay, but at most double it.
     this.#fitting = Math.max(this.#fitting, used * Math.min(2, (base + target) / (base + delay)))
     if (now < this.#roundEndsAt) return
     // Shrink only if the delay exceeds the target, not merely because the window was underused.
     const bytes = (this.#delay <= target ? Math.max : Math.min)(this.#bytes, this.#fitting)
-    this.#bytes = Math.min(MOST, Math.max(LEAST, this.#bytes / 2, bytes))
+    const isQueue = this.#lateFrames >= LATE_FRAMES || now - this.#lateSince >= LATE_FOR
+    this.#bytes = Math.min(MOST, Math.max(LEAST, this.#bytes * (isQueue ? 0.5 : KEPT_IN_DOUBT), bytes))
     this.#roundEndsAt = now + base + this.#delay
     this.#delay = Number.POSITIVE_INFINITY
     this.#fitting = 0

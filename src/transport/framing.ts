@@ -66,11 +66,12 @@ export class FrameQueue {
 
   /**
    * Returns the next frame, filled as far as possible, or null if the queue is empty. Errors that a
-   * stream throws propagate.
+   * stream throws propagate. `bytesMax` lowers the limit for this frame.
    */
-  next(): Uint8Array<ArrayBuffer> | null {
+  next(bytesMax: number = this.#frameBytesMax): Uint8Array<ArrayBuffer> | null {
     const pieces: Piece[] = []
-    let room = this.#frameBytesMax
+    const length = Math.min(bytesMax, this.#frameBytesMax)
+    let room = length
     for (let message = this.#head(); message !== null; message = this.#head()) {
       const left = message.length - this.#offset
       const fits = left + HEADER_BYTES <= room
@@ -83,7 +84,7 @@ export class FrameQueue {
       if (!fits) break
       this.#drop()
     }
-    return pieces.length === 0 ? null : joined(pieces, this.#frameBytesMax - room)
+    return pieces.length === 0 ? null : joined(pieces, length - room)
   }
 
   /** Returns the next message to send, reading it from a stream if one is at the front. */

@@ -20,6 +20,12 @@ const BUSY_BYTES = 32 * 1024
  * SCTP. A browser updates `bufferedAmount` late, so a full link without loss shows up to a quarter.
  */
 const BACKLOG_SHARE = 1 / 3
+/**
+ * A round is backlogged if this share of its acknowledgements find a backlog. Threads that wait for
+ * a core cause one at up to 60 % of them, but they keep catching up, and a lossy connection does not.
+ * A single lane runs empty more often, so a lower share suffices once loss has opened lanes.
+ */
+const BACKLOGGED_ACKS = { main: 3 / 4, lanes: 1 / 2 }
 /** A round of measurement covers at least so many busy milliseconds and acknowledgements. */
 const ROUND_MS = 400
 const ROUND_ACKS = 2
@@ -60,7 +66,7 @@ export interface StripedParts {
  * would look like queueing to the sender's delay-based window.
  */
 export class StripedChannel implements ByteChannel {
-  readonly frameBytesMax = LIMITS.frameBytesMax
+  readonly frameBytesMax = LIMITS.fileFrameBytesMax
   onframe: ((frame: Uint8Array) => void) | null = null
   onclose: ((reason: string) => void) | null = null
   ondrain: ((end?: number) => void) | null = null
@@ -80,6 +86,8 @@ export class StripedChannel implements ByteChannel {
   #sent = 0
   #delivered = 0
   #arrivals = 0
+  /** The size of a full frame. The latest one is no backlog, because it may be about to leave. */
+  #frameBytes: number = LIMITS.frameBytesMax
   /** The moving average of the time until a chunk is acknowledged, in milliseconds. */
   #meanMs = 200
   #round = { from: 0, ms: 0, acks: 0, backlogged: 0 }
@@ -97,7 +105,7 @@ export class StripedChannel implements ByteChannel {
       this.#deliver()
     }
     main.ondrain = () =>
-      this.#acknowledged(files.bufferedAmount > Math.max(LIMITS.frameBytesMax, BACKLOG_SHARE * main.bufferedBytes))
+      this.#acknowledged(files.bufferedAmount > Math.max(this.#frameBytes, BACKLOG_SHARE * main.bufferedBytes))
     main.onclose = (reason) => {
       this.#open = false
       port.close()
@@ -118,6 +126,7 @@ export class StripedChannel implements ByteChannel {
 
   send(frame: Uint8Array): void {
     if (this.bufferedBytes < BUSY_BYTES) this.#countedAt = this.#parts.now()
+    this.#frameBytes = Math.max(LIMITS.frameBytesMax, frame.length)
     const offset = this.#sent
     this.#sent += frame.length
     // Frames on the main channel have no offset, so they must not overtake a chunk.
@@ -226,7 +235,8 @@ export class StripedChannel implements ByteChannel {
     round.backlogged += Number(isBacklogged)
     if (round.ms >= ROUND_MS && round.acks >= ROUND_ACKS) {
       const from = this.#sent - this.bufferedBytes
-      this.#tell({ bytes: from - round.from, ms: round.ms, isBacklogged: 2 * round.backlogged >= round.acks })
+      const share = this.#lanes.size === 0 ? BACKLOGGED_ACKS.main : BACKLOGGED_ACKS.lanes
+      this.#tell({ bytes: from - round.from, ms: round.ms, isBacklogged: round.backlogged >= share * round.acks })
       this.#round = { from, ms: 0, acks: 0, backlogged: 0 }
     }
     this.ondrain?.(end)

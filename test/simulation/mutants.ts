@@ -16,6 +16,7 @@ import { SERVICE_MUTANTS } from './service-mutants.ts'
 import { ACCESS_MUTANTS } from './tasks/access-mutants.ts'
 import { POOL_MUTANTS } from './tasks/pool-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
+import { TRANSFER_MUTANTS } from './transfer-mutants.ts'
 import { SECRET_MUTANTS } from './witness/secret-mutants.ts'
 import { SERVER_LOG_MUTANTS } from './witness/server-log-mutants.ts'
 import { WITNESS_MUTANTS } from './witness/witness-mutants.ts'
@@ -41,6 +42,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...POOL_MUTANTS,
   ...ACCESS_MUTANTS,
   ...FILES_MUTANTS,
+  ...TRANSFER_MUTANTS,
   ...JOB_MUTANTS,
   ...DEVICE_MUTANTS,
   ...SAFETY_MUTANTS,

@@ -61,7 +61,7 @@ test('frames arrive as on one channel, however lanes reorder, stall, open and cl
       const id = n % 3
       const ends = [...lanes.values(), spare].flat()
       if (what === 'send') {
-        const frame = new Uint8Array(n + 1).map((_, i) => (i % 251) + clock.now)
+        const frame = new Uint8Array(n % 50 === 0 ? 4 * (n + 1) : n + 1).map((_, i) => (i % 251) + clock.now)
         sides[n % 2]?.sent.push(frame)
         sides[n % 2]?.channel.send(frame)
       } else if (what === 'main') main[n % 2]?.deliver()
@@ -102,22 +102,25 @@ test('the memory for chunks depends on the bytes in flight, and not on the size 
   expect(lane[0].sources.size).toBe(2)
 })
 
-// Chromium shows these kilobytes at 20 Mbit/s and 80 ms.
+// Chromium shows these kilobytes at 20 Mbit/s and 80 ms. `buffered` has one for each acknowledgement.
 test.each([
-  { path: 'a full link without loss', inFlight: 320, bufferedAmount: 66, isBacklogged: false },
-  { path: '0.1 % loss', inFlight: 80, bufferedAmount: 49, isBacklogged: true },
-  { path: 'bursts of loss', inFlight: 230, bufferedAmount: 114, isBacklogged: true },
-])('with $path, a round reports isBacklogged: $isBacklogged', ({ inFlight, bufferedAmount, isBacklogged }) => {
+  { path: 'a full link without loss', inFlight: 320, buffered: [66, 66, 66, 66, 66], isBacklogged: false },
+  { path: '0.1 % loss', inFlight: 80, buffered: [49, 49, 49, 49, 49], isBacklogged: true },
+  { path: 'bursts of loss', inFlight: 230, buffered: [114, 114, 0, 114, 114], isBacklogged: true },
+  { path: 'a starved CPU', inFlight: 80, buffered: [48, 0, 64, 16, 48], isBacklogged: false },
+  { path: 'one large frame', inFlight: 80, frame: 48, buffered: [48, 48, 48, 48, 48], isBacklogged: false },
+])('with $path, a round reports isBacklogged: $isBacklogged', ({ inFlight, frame = 16, buffered, isBacklogged }) => {
   const { main, clock, sides } = link()
   const [{ channel, plain, port }] = sides
   plain.beginFlowControl?.()
   const reports: ToLanes[] = []
   port.postMessage = (report) => void reports.push(report)
-  main[0].bufferedAmount = 1000 * bufferedAmount
-  for (let taken = 32_000; clock.now < 400; taken += 32_000) {
-    while (main[0].inFlight.length * 16_000 < taken + 1000 * inFlight) channel.send(new Uint8Array(16_000))
-    clock.now += 100
-    main[0].onmessage({ data: String(taken) })
+  for (const [at, kilobytes] of buffered.entries()) {
+    const taken = 32 * (at + 1)
+    while (main[0].inFlight.length * frame < taken + inFlight) channel.send(new Uint8Array(1000 * frame))
+    clock.now += 80
+    main[0].bufferedAmount = 1000 * kilobytes
+    main[0].onmessage({ data: String(1000 * taken) })
   }
   expect(reports).toMatchObject([{ isBacklogged }])
 })
