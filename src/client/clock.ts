@@ -10,6 +10,8 @@ export interface Clock {
    * it.
    */
   after(ms: number, then: () => void): () => void
+  /** The same clock with timers that keep no Node process alive, if the others may do that. */
+  readonly background?: Clock
 }
 
 /**

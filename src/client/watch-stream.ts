@@ -16,9 +16,19 @@ export class WatchStream extends EventBuffer<WatchNotice> {
   readonly mode: WatchMode
   /** True if the stream carries over into the client's next session. */
   readonly isLasting: boolean
+  readonly #listener: ((notice: WatchNotice) => void) | undefined
 
-  /** `released` is called once, when the stream has ended, by its reader or its client. */
-  constructor(path: string, mode: WatchMode, isLasting: boolean, released: () => void) {
+  /**
+   * `released` is called once, when the stream has ended, by its reader or its client. If there is
+   * a `listener`, it gets the notices instead of the reader.
+   */
+  constructor(
+    path: string,
+    mode: WatchMode,
+    isLasting: boolean,
+    released: () => void,
+    listener?: (notice: WatchNotice) => void,
+  ) {
     const overflow = ({ zxid }: WatchNotice): readonly WatchNotice[] => [
       { type: 'lost', path, zxid },
       { type: 'resync', path, zxid },
@@ -27,6 +37,12 @@ export class WatchStream extends EventBuffer<WatchNotice> {
     this.path = path
     this.mode = mode
     this.isLasting = isLasting
+    this.#listener = listener
+  }
+
+  override push(notice: WatchNotice): void {
+    if (this.#listener === undefined) super.push(notice)
+    else this.#listener(notice)
   }
 
   /**

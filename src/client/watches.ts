@@ -1,11 +1,11 @@
 import { swallow } from '../base/debug.ts'
 import { abortedBySignal, ERROR_CODES, hasCode, type KeeperError } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
-import type { Zxid } from '../base/zxid.ts'
+import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { BroughtNode, WatcherEvent } from '../jute/headers.ts'
 import { ADD_WATCH_MODES, EVENT_TYPES, WATCHER_TYPES } from '../jute/opcodes.ts'
 import { unlessAborted } from './abort.ts'
-import type { WatchEvent, WatchEventType } from './api.ts'
+import type { WatchEvent, WatchEventType, WatchNotice } from './api.ts'
 import { checkPath, isSignal, refuse } from './arguments.ts'
 import { CALL_OPTIONS } from './call-options.ts'
 import type { Chroot } from './chroot.ts'
@@ -38,9 +38,19 @@ export interface StreamOptions {
    * If true, the stream outlives its session and continues with the client that replaces this one.
    */
   readonly lasting?: boolean
+  /**
+   * Gets the notices synchronously, in place of the stream's reader, who then only learns of its
+   * end. The first notice is a `resync`, when the watch is set.
+   */
+  readonly listener?: (notice: WatchNotice) => void
 }
 
-const STREAM_OPTIONS: WrongNames<StreamOptions> = { recursive: 'deep subtree', ...CALL_OPTIONS, lasting: '' }
+const STREAM_OPTIONS: WrongNames<StreamOptions> = {
+  recursive: 'deep subtree',
+  ...CALL_OPTIONS,
+  lasting: '',
+  listener: '',
+}
 
 const TYPES = new Map<number, WatchEventType>(
   (['NodeCreated', 'NodeDeleted', 'NodeDataChanged', 'NodeChildrenChanged'] as const).map((type) => [
@@ -114,19 +124,24 @@ export class Watches {
    * synchronously when the watch is set.
    */
   async stream(path: string, options: StreamOptions, onSet: (stream: WatchStream) => void): Promise<WatchStream> {
-    const { recursive = false, signal, lasting = false } = checkOptions(options, STREAM_OPTIONS)
+    const { recursive = false, signal, lasting = false, listener } = checkOptions(options, STREAM_OPTIONS)
     if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
     if (signal?.aborted) throw abortedBySignal(signal, path)
     checkPath(path)
     const stop = (): void => stream.end(null)
-    const stream = new WatchStream(path, recursive ? 'persistentRecursive' : 'persistent', lasting, () => {
+    const released = (): void => {
       signal?.removeEventListener('abort', stop)
       this.#removeStream(stream)
-    })
+    }
+    const stream = new WatchStream(path, recursive ? 'persistentRecursive' : 'persistent', lasting, released, listener)
+    const begin = (): void => {
+      listener?.({ type: 'resync', path, zxid: ZXID_NONE })
+      onSet(stream)
+    }
     // The signal ends the caller's wait, but does not abort the request, because other watches of
     // this path may already rely on the server's watch. If the signal aborts before the reply, the
     // stream ends as soon as it is open.
-    const opened = this.#addPersistent(path, stream, stream.mode, { onSet: () => onSet(stream) }).then(() => {
+    const opened = this.#addPersistent(path, stream, stream.mode, { onSet: begin }).then(() => {
       if (signal?.aborted) stop()
       else signal?.addEventListener('abort', stop)
     })
