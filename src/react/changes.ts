@@ -4,15 +4,6 @@ import { acrossSessions } from './reading.ts'
 /** The parent of all queues' znodes. The paths of a task's record and leases contain its id. */
 export const QUEUES = '/tk/q'
 
-/**
- * The polling interval for an unfinished task, in milliseconds. Its reason for waiting can change
- * without a write, as when a delay ends.
- */
-export const READ_EVERY = 1000
-
-export const hasEnded = ({ state }: { readonly state: string }): boolean =>
-  ['done', 'failed', 'cancelled'].includes(state)
-
 /** Tells a hook when to read again, by watching subtrees until the signal aborts. */
 export class Changes {
   /** How often events may have been missed, as between two sessions. */
@@ -52,15 +43,12 @@ export class Changes {
     this.#wake()
   }
 
-  /** Resolves after a change, or after `most` milliseconds. Rejects if a watch has failed. */
-  async next(most: number | null = null): Promise<void> {
-    let timer: ReturnType<typeof setTimeout> | undefined
+  /** Resolves after a change. Rejects if a watch has failed. */
+  async next(): Promise<void> {
     if (!this.#isNew)
       await new Promise<void>((resolve) => {
         this.#wake = resolve
-        if (most !== null) timer = setTimeout(resolve, most)
       })
-    clearTimeout(timer)
     this.#isNew = false
     if (this.#failure !== null) throw this.#failure.error
   }

@@ -29,7 +29,7 @@ export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
     unknown,
     async (keeper, _, show, signal) => {
       if (batch === null) return
-      const ids = new Set(batch.map(({ id }) => id))
+      const ids = new Set(batch.map(({ id, storedId = id }) => storedId))
       const succeeded = new AbortController()
       const concerns = (path: string): boolean => ids.has(path.slice(path.lastIndexOf('/') + 1))
       const changes = new Changes(keeper, [QUEUES], concerns, AbortSignal.any([signal, succeeded.signal]))

@@ -1,4 +1,4 @@
-import type { AnyTasks, Job, JobProgress, TaskMap, TaskQueue } from '../index.ts'
+import type { AnyTasks, Job, JobProgress, Keeper, TaskMap, TaskQueue } from '../index.ts'
 import { Changes, QUEUES } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
 import { nameOf } from './queue.ts'
@@ -8,6 +8,8 @@ import { sharedSources, useFollowed } from './use-source.ts'
 
 /** A job has a znode here while a page adds its inputs. */
 const WRITERS = '/tk/job-writers'
+/** A file's znode below this one lists the browsers that store it. */
+const FILES = '/tk/files'
 
 /** The result of {@link useJob}. */
 export interface JobStatus<Out> extends Standing {
@@ -42,6 +44,8 @@ const UNKNOWN: JobStatus<never> = Object.freeze({
 const SHOW_EVERY = 50
 /** A report reads all tasks of the job, so the hook asks only while the job stalls. */
 const STALL_MS = 2000
+/** The least time between two counts of a job's copies, in milliseconds. */
+const COPIES_PAUSE = 1000
 
 /** Shows one job. A later job with the same id gets a view of its own. */
 class JobView<Out> {
@@ -60,47 +64,49 @@ class JobView<Out> {
   }
 
   /** Resolves when the job has ended. */
-  async followProgress(job: Job<Out>): Promise<void> {
+  async followProgress(queue: TaskQueue<AnyTasks>, job: Job<Out>): Promise<void> {
     let timer: ReturnType<typeof setTimeout> | undefined
-    const explainAfter = (ms: number): void => {
-      const own = setTimeout(async () => {
-        // The loop below gets the same error.
-        const report = await job.report().catch(() => null)
-        if (timer !== own) return
-        this.#show({ reason: report?.reason ?? null })
-        explainAfter(Math.min(2 * ms, 5 * STALL_MS))
-      }, ms)
-      timer = own
+    let stall: AbortController | undefined
+    const explain = async (): Promise<void> => {
+      stall = new AbortController()
+      const { signal } = stall
+      for await (const reason of queue.watchJobReason(job.id, { signal })) if (!signal.aborted) this.#show({ reason })
+    }
+    const stopExplaining = (): void => {
+      clearTimeout(timer)
+      stall?.abort()
     }
     try {
       for await (const progress of job.events({ signal: this.#signal })) {
+        stopExplaining()
         this.#progress = keepEqual(this.#progress, progress)
         this.#show({ progress: this.#progress, reason: null, isPending: false })
         if (progress.open > 0 || progress.inputs === 'adding') this.#show({ error: null })
-        clearTimeout(timer)
-        explainAfter(STALL_MS)
+        // Unless `explain` was aborted, this loop gets the same error.
+        timer = setTimeout(() => explain().catch(() => undefined), STALL_MS)
       }
     } finally {
-      clearTimeout(timer)
-      timer = undefined
+      stopExplaining()
     }
   }
 
   /**
    * Follows `onlyHere` of an ended job, which falls as its files are copied, until `stop` aborts.
    */
-  followCopies(job: Job<Out>, stop: AbortSignal, ms: number = STALL_MS / 2): void {
+  async followCopies(keeper: Keeper, job: Job<Out>, stop: AbortSignal): Promise<void> {
     if (!this.#progress?.onlyHere) return
-    const look = async (): Promise<void> => {
+    const copied = new AbortController()
+    const changes = new Changes(keeper, [FILES], () => true, AbortSignal.any([stop, copied.signal]))
+    while (this.#progress?.onlyHere && !stop.aborted) {
+      await new Promise((resolve) => setTimeout(resolve, COPIES_PAUSE))
+      if (!stop.aborted) await changes.next()
       // The hook notices by itself that a job was deleted.
       const progress = stop.aborted ? null : await job.progress().catch(() => this.#progress)
       if (stop.aborted) return
-      const hasChanged = progress?.onlyHere !== this.#progress?.onlyHere
       this.#progress = keepEqual(this.#progress, progress)
-      if (hasChanged) this.#show({ progress: this.#progress })
-      this.followCopies(job, stop, hasChanged ? undefined : Math.min(2 * ms, 15 * STALL_MS))
+      this.#show({ progress: this.#progress })
     }
-    setTimeout(look, ms)
+    copied.abort()
   }
 
   /** Settles when the job has ended. Results of an earlier call keep their identity. */
@@ -159,11 +165,12 @@ export function useJob<Out>(
   return useFollowed(sharedSources, ['job', queue, results], wanted, unknown, async (keeper, known, show, signal) => {
     const jobs = keeper.queue(queue)
     const find = () => acrossSessions(keeper, signal, () => jobs.job<Out>(known))
+    const stored = await jobs.storedJobId(known)
     let deletions = 0
     const concerns = (path: string, type: string): boolean => {
       const name = path.slice(path.lastIndexOf('/') + 1)
-      if (type === 'NodeDeleted' && name === known) deletions += 1
-      return name === known || name.startsWith(`${known}:`) || name === `${queue}~${known}`
+      if (type === 'NodeDeleted' && name === stored) deletions += 1
+      return name === stored || name.startsWith(`${stored}:`) || name === `${queue}~${stored}`
     }
     const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)
     let shown = 0
@@ -175,12 +182,15 @@ export function useJob<Out>(
       while (!signal.aborted && isSameJob()) {
         const job = await find()
         // The hook waits for both, so that it shows the final progress before an error.
-        const ends = job && (await Promise.allSettled([view.followProgress(job), results && view.followResults(job)]))
+        const ends =
+          job && (await Promise.allSettled([view.followProgress(jobs, job), results && view.followResults(job)]))
         const failure = ends?.find((end) => end.status === 'rejected')
         if (job === null || (failure && (await find()) === null)) show({ ...unknown, isPending: false })
         else if (isSameJob()) show({ isPending: false, error: failure ? asError(failure.reason) : null })
         const changed = new AbortController()
-        if (job !== null) view.followCopies(job, AbortSignal.any([signal, changed.signal]))
+        // If its watch fails, so does the one below.
+        if (job !== null)
+          view.followCopies(keeper, job, AbortSignal.any([signal, changed.signal])).catch(() => undefined)
         await changes.next().finally(() => changed.abort())
       }
       if (deletions > 0) show({ results: unknown.results })

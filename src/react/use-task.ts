@@ -1,8 +1,7 @@
 import type { AnyTasks, TaskMap, TaskQueue, TaskReport } from '../index.ts'
-import { Changes, hasEnded, QUEUES, READ_EVERY } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
 import { nameOf } from './queue.ts'
-import { acrossSessions, hasCode } from './reading.ts'
+import { hasCode } from './reading.ts'
 import { asError, type Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
@@ -15,6 +14,8 @@ export interface TaskStatus<Out> extends Standing {
 }
 
 const UNKNOWN: TaskStatus<never> = Object.freeze({ report: null, result: undefined, isPending: true, error: null })
+
+const hasEnded = ({ state }: TaskReport): boolean => ['done', 'failed', 'cancelled'].includes(state)
 
 /**
  * Returns the state of a task in the queue, whichever page has added it or runs it. `id` comes from
@@ -41,35 +42,27 @@ export function useTask<Out>(given: string | { readonly name: string } | null, i
     given === null ? null : id,
     unknown,
     async (keeper, known, show, signal) => {
-      let deletions = 0
-      const concerns = (path: string, type: string): boolean => {
-        if (type === 'NodeDeleted' && path.endsWith(`/${known}`)) deletions += 1
-        return path.includes(`/${known}`)
-      }
-      const changes = new Changes(keeper, [`${QUEUES}/${queue}`], concerns, signal)
+      const tasks = keeper.queue(queue)
+      // The id alone identifies the task, so the name can be empty.
+      const task = tasks.handle('', known)
       let shown: TaskReport | null = null
-      /** A result is downloaded only once, unless the id may name another task by now. */
-      let downloadedAt = -1
-      while (!signal.aborted) {
-        const generation = deletions + changes.gaps
-        // The id alone identifies the task, so the name can be empty.
-        const task = keeper.queue(queue).handle('', known)
-        let report: TaskReport | null = null
+      /** The run whose result is shown. A result is downloaded only once. */
+      let downloaded = ''
+      for await (const watched of tasks.watchReport(known, { signal })) {
+        let report: TaskReport | null = keepEqual(shown, watched.report)
         try {
-          report = keepEqual<TaskReport>(shown, await acrossSessions(keeper, signal, () => task.report()))
+          if (watched.report === null) throw watched.error
           show({ report, isPending: false })
-          if (!hasEnded(report)) show({ result: undefined, error: null })
-          else if (downloadedAt !== generation) {
-            show({ result: await task.result({ signal }), error: null })
-            downloadedAt = generation
-          }
+          if (!hasEnded(watched.report)) show({ result: undefined, error: null })
+          else if (downloaded !== watched.run) show({ result: await task.result({ signal }), error: null })
+          downloaded = watched.run
         } catch (error) {
+          downloaded = ''
           // A result stays when the queue's retention deletes its task.
           if (report === null && shown?.state === 'done' && hasCode(error, 'NoNode')) report = shown
           else show({ report, result: undefined, isPending: false, error: asError(error) })
         }
         shown = report
-        await changes.next(report === null || hasEnded(report) ? null : READ_EVERY)
       }
     },
   )

@@ -15,7 +15,7 @@ export interface Tasks extends Standing {
 const NONE: Tasks = Object.freeze({ tasks: Object.freeze([]), isPending: true, error: null })
 
 /**
- * The default `limit`. A queue may have very many tasks, and each listed one is read repeatedly.
+ * The default `limit`. A queue may have very many tasks, and a change rereads each listed one.
  */
 const LIMIT = 100
 

@@ -15,7 +15,6 @@ import {
   type WorkForOptions,
   workFor,
 } from '../index.ts'
-import { READ_EVERY } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
 import { optionKey } from './option-key.ts'
 import { nameOf, queueOf } from './queue.ts'
@@ -112,6 +111,9 @@ export interface ServedGuests extends Standing {
   /** The valid links of the queue. `keeper.revoke` takes their `id`. */
   readonly links: readonly GuestLinkInfo[]
 }
+
+/** How often the hooks for guests read their numbers, in milliseconds. */
+const READ_EVERY = 1000
 
 const NO_GUESTS: ServedGuests = Object.freeze({ guests: [], links: [], isPending: true, error: null })
 

@@ -11,9 +11,9 @@ import { leaseName, type QueuePaths } from '../task-model/queue-paths.ts'
 import { entryOf } from '../task-model/records/job-records.ts'
 import { decodeRecord, encodeRecord, type TaskRecord } from '../task-model/records/task-record.ts'
 import { cancelledByHand } from '../task-model/transitions.ts'
-import { allFacts } from './all-facts.ts'
 import { keyHolder } from './deduplication.ts'
-import { QueueFacts } from './task-report.ts'
+import { readIndex } from './queue-index.ts'
+import { leasesOf } from './stored-tasks.ts'
 
 /** Implements `TaskHandle.delete`. */
 export async function deleteTask(
@@ -27,7 +27,8 @@ export async function deleteTask(
   const first = await readNode(client, path)
   if (first === null) return false
   if (entryOf(id, decodeRecord(first.data)).kind !== 'task') throw refuse('id', 'belongs to a job: use job.delete()')
-  const user = [...(await allFacts(client, paths)).values()].find(({ uses }) => uses.includes(id))
+  const { tasks, blockers } = await readIndex(context, paths, { signal })
+  const user = blockers.isUsed(id) ? [...tasks.values()].find(({ uses }) => uses.includes(id)) : undefined
   if (user !== undefined) {
     throw new KeeperError('NotEmpty', `the task ${user.id} depends on ${id}: cancel or delete it first`, { path: 'id' })
   }
@@ -42,7 +43,7 @@ export async function deleteTask(
       continue
     }
     // The record outlives its lease, because the old run could complete a new task with this id.
-    const wid = (await new QueueFacts(context, paths).leases()).get(leaseName(id, record.attempt))
+    const wid = (await leasesOf(client, paths)).get(leaseName(id, record.attempt))
     if (wid !== undefined) await untilGone(client, paths.lease(wid, id, record.attempt), signal)
     const ops: Op[] = [{ op: 'delete', path, version }, ...(await releaseKey(context, paths, id, record))]
     if ((await readNode(client, paths.deadLetter(id))) !== null) ops.push({ op: 'delete', path: paths.deadLetter(id) })

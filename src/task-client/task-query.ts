@@ -19,6 +19,7 @@ export interface TaskQuery {
   /**
    * Sorts the tasks before `limit` applies: the oldest first (`'added'`), or by id. A retried task
    * keeps its place. Sorting reads the whole queue once, in chunks, however small the limit is.
+   * Calls that follow within five seconds read only its changes.
    *
    * @defaultValue no particular order for `queue.tasks`, and `'id'` for `queue.watchTasks`
    */

@@ -344,6 +344,12 @@ export interface TaskHandle<Out, In = unknown> {
   /** The task's id, in the form in which it was passed to `add` or `handle`. */
   readonly id: string
   /**
+   * The name of the task's znode. The handles of a batch always have it.
+   *
+   * @internal
+   */
+  readonly storedId?: string
+  /**
    * Waits until the task has ended and the files of its result have arrived, and resolves with the
    * value that the handler returned. If the session is lost, for example because the page has
    * slept, the wait continues in the next session.

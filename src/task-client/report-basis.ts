@@ -1,0 +1,26 @@
+import type { QueueContext } from '../task-model/queue-context.ts'
+
+/**
+ * What one reading of reports has depended on, besides the znodes of its queue. The code that
+ * builds a report records it, so that a watcher knows when to read again.
+ */
+export class ReportBasis {
+  /** The milliseconds until time alone changes a report. */
+  validFor: number = Number.POSITIVE_INFINITY
+  /** The roots of the other subtrees that were read. */
+  readonly roots: Set<string> = new Set()
+  /** The records of the waiting tasks, whose reason changes if this page awaits their result. */
+  readonly waiting: Set<string> = new Set()
+  /** Aborts when the reading is obsolete. If it has used the index, that is kept until then. */
+  readonly inUse: AbortController = new AbortController()
+}
+
+export interface ReportContext extends QueueContext {
+  /** Missing unless a watcher reads. */
+  readonly basis?: ReportBasis
+}
+
+/** Records that a report may change at the time `due`, unless that has passed. */
+export function noteDue({ basis }: ReportContext, due: number, now: number): void {
+  if (basis !== undefined && due > now) basis.validFor = Math.min(basis.validFor, due - now)
+}
