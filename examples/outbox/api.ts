@@ -1,4 +1,5 @@
-// Sends one user's changes, and turns each HTTP status into the right outcome for a task.
+// Sends one user's changes, and turns each HTTP status into the right outcome for a task. A sign-in
+// page answers 200 to anything, so each request accepts only an answer that no page gives.
 import { NonRetryable, RetryAfter, type TaskContext } from 'tabkeeper'
 import { DetailedError, Upload } from 'tus-js-client'
 
@@ -7,6 +8,7 @@ export const API = '/api/outbox'
 /** A request without progress for this many milliseconds fails, and is retried. */
 const PATIENCE = 30_000
 const withDeadline = (signal: AbortSignal): AbortSignal => AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)])
+const unconfirmed = (): Error => new Error('The answer is not from the server. You may have to sign in.')
 
 /** Converts `Retry-After`, which has seconds or a date, to between a second and an hour. */
 function delayOf(header: string | null | undefined): number {
@@ -28,11 +30,13 @@ export class Api {
   async send(change: object, { id, signal }: TaskContext): Promise<void> {
     const response = await fetch(`${API}/changes`, {
       method: 'POST',
+      redirect: 'error',
       headers: { authorization: await this.#authorization(signal), 'idempotency-key': id },
       body: JSON.stringify(change),
       signal: withDeadline(signal),
     })
     await this.#check(response.status, response.headers.get('retry-after'), await response.text())
+    if (response.status !== 204) throw unconfirmed()
   }
 
   /** Resolves with the upload's URL, which is also the checkpoint from which any tab resumes. */
@@ -63,8 +67,10 @@ export class Api {
         // Without this check, tus would start from zero after a 401 or 429 while it resumes. It
         // handles a lost upload, a wrong offset and a locked upload correctly by itself.
         onAfterResponse: async (_, response) => {
-          if ([404, 409, 410, 423].includes(response.getStatus())) return
+          const isFromTus = Boolean(response.getHeader('tus-resumable'))
+          if (isFromTus && [404, 409, 410, 423].includes(response.getStatus())) return
           await this.#check(response.getStatus(), response.getHeader('retry-after'), response.getBody())
+          if (!isFromTus) throw unconfirmed()
         },
         onSuccess: () => resolve(String(upload?.url)),
         onError: (error) =>
@@ -82,13 +88,19 @@ export class Api {
   /** A token is fetched when a task runs, because one in its input would expire in the queue. */
   async #authorization(signal: AbortSignal): Promise<string> {
     if (this.#token === null) {
-      const response = await fetch(`${API}/token?user=${this.#user}`, { method: 'POST', signal: withDeadline(signal) })
-      if (!response.ok) throw new Error('Could not sign in')
-      this.#token = await response.text()
+      const response = await fetch(`${API}/token?user=${this.#user}`, {
+        method: 'POST',
+        redirect: 'error',
+        signal: withDeadline(signal),
+      })
+      const { token } = Object(await response.json().catch(() => null))
+      if (!response.ok || typeof token !== 'string') throw new Error('Could not sign in')
+      this.#token = token
     }
     return `Bearer ${this.#token}`
   }
 
+  /** Throws for an error status. Any other status is no confirmation yet. */
   async #check(status: number, retryAfter: string | null | undefined, body: string): Promise<void> {
     if (status < 400) return
     const message = body || `HTTP ${status}`

@@ -74,7 +74,7 @@ export function ServerPanel({ user }: { user: string }) {
             {!received && navigator.onLine && (
               <>
                 {' '}
-                Start it with <code>npx vite examples</code>.
+                Start it with <code>npm start</code>.
               </>
             )}
           </p>

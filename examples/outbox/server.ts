@@ -1,8 +1,11 @@
-// The example's API, which ../vite.config.ts starts. It gives a token to anyone who asks and fails
-// on request, so do not deploy it. What a real server must copy is the idempotency key.
+// The example's API, which `npm start` and `npx vite examples` serve. It gives a token to anyone
+// who asks and fails on request, so do not deploy it. A real server must copy two things: the
+// idempotency key, and a confirmation that no sign-in page gives.
 import { randomUUID } from 'node:crypto'
+import { mkdtempSync, rmSync } from 'node:fs'
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
-import { basename } from 'node:path'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { FileStore } from '@tus/file-store'
 import { Server } from '@tus/server'
@@ -43,13 +46,13 @@ export function outboxApi(directory: string): RequestListener {
     if (file?.offset !== file?.size) return [400, 'The upload is incomplete']
     // With a database, check the key and store the change in one transaction.
     const applied = changes.get(user) ?? new Map<string, Change>()
-    if (applied.has(key)) return [200]
+    if (applied.has(key)) return [204]
     if (refusesNext) {
       refusesNext = false
       return [409, 'The document is locked']
     }
     changes.set(user, applied.set(key, { key, doc, text, bytes: file?.size }))
-    return [201]
+    return [204]
   }
 
   async function route(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -69,7 +72,7 @@ export function outboxApi(directory: string): RequestListener {
     if (action === 'POST /token') {
       const token = randomUUID()
       users.set(`Bearer ${token}`, named)
-      return reply(200, token)
+      return reply(200, JSON.stringify({ token }))
     }
     if (Date.now() < outage.until) {
       response.setHeader('retry-after', Math.ceil((outage.until - Date.now()) / 1000))
@@ -88,4 +91,18 @@ export function outboxApi(directory: string): RequestListener {
       response.statusCode = 500
       response.end()
     })
+}
+
+/** Returns the API as a middleware. Its uploads are deleted when this process exits. */
+export function outboxMiddleware(): (request: IncomingMessage, response: ServerResponse, next: () => void) => void {
+  let api: RequestListener | undefined
+  return (request, response, next) => {
+    if (!request.url?.startsWith(`${API}/`)) return next()
+    if (api === undefined) {
+      const directory = mkdtempSync(join(tmpdir(), 'tabkeeper-outbox-'))
+      process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+      api = outboxApi(directory)
+    }
+    api(request, response)
+  }
 }

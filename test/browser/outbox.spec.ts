@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module'
 import type axe from 'axe-core'
 import { blocksOf } from '../fixtures/documents.ts'
+import { exampleOf } from '../fixtures/releases/examples.ts'
 import { test } from './applications.ts'
 import { run } from './examples.ts'
 import { expect } from './fixtures.ts'
@@ -21,22 +22,68 @@ test("the list of the outbox guide follows another tab's changes", async ({ tabs
   await expect(page.locator('li')).toHaveCount(0)
 })
 
-test('the program of the outbox guide repeats a change with its key, and keeps the order', async ({
+test('the program of the outbox guide repeats a change with its key until it is confirmed, and keeps the order', async ({
   tabs,
   complaints,
 }) => {
   const [page] = await tabs(1)
   if (page === undefined) throw new Error('no page')
-  const statuses = [429, 401, 201, 201]
+  // The 302 leads to a page, and the 200 is one.
+  const statuses = [429, 302, 200, 204, 401, 204]
   const sent: { key: unknown; text: string }[] = []
   await page.route('**/api/changes', (route, request) => {
     sent.push({ key: request.headers()['idempotency-key'], text: request.postDataJSON().text })
-    return route.fulfill({ status: statuses.shift() ?? 400, headers: { 'retry-after': '1' } })
+    return route.fulfill({ status: statuses.shift() ?? 400, headers: { 'retry-after': '1', location: page.url() } })
   })
   expect(await run(page, program)).toEqual(['report: draft', 'report: final'])
-  expect(sent.map(({ text }) => text)).toEqual(['draft', 'draft', 'draft', 'final'])
+  expect(sent.map(({ text }) => text)).toEqual(['draft', 'draft', 'draft', 'draft', 'final', 'final'])
   expect(new Set(sent.map(({ key }) => key)).size).toBe(2)
-  expect(complaints.splice(0).filter((line) => !/429|401/.test(line))).toEqual([])
+  expect(complaints.splice(0).filter((line) => !/429|401|ERR_FAILED/.test(line))).toEqual([])
+})
+
+test('the program of the outbox guide of 0.6 still sends its changes', async ({ tabs }) => {
+  const [page] = await tabs(1)
+  if (page === undefined) throw new Error('no page')
+  const sent: string[] = []
+  await page.route('**/api/changes', (route, request) => {
+    sent.push(request.postDataJSON().text)
+    return route.fulfill({ status: 201 })
+  })
+  expect(await run(page, exampleOf('0.6 outbox.md 1'))).toEqual(['report: draft', 'report: final'])
+  expect(sent).toEqual(['draft', 'final'])
+})
+
+test('the outbox example takes no sign-in page for a token, an upload or a confirmation', async ({
+  openPage,
+  applications,
+  complaints,
+}) => {
+  const page = await openPage(`${applications}/examples/outbox/`)
+  // Each kind of request first gets a page. The small ones are then also redirected to one.
+  const statuses: Record<string, number[]> = {
+    'POST token': [200, 302],
+    'POST changes': [200, 302],
+    'POST uploads': [302],
+    'PATCH uploads': [200],
+    'HEAD uploads': [200],
+  }
+  await page.route('**/api/outbox/**', (route, request) => {
+    const status = statuses[`${request.method()} ${new URL(request.url()).pathname.split('/')[3]}`]?.shift()
+    if (status === undefined) return route.continue()
+    const headers = { 'content-type': 'text/html', location: page.url() }
+    return route.fulfill({ status, headers, body: '<!doctype html>\n<title>Sign in</title>\n' })
+  })
+  await page.getByRole('button', { name: 'Personal' }).click()
+  await page.getByLabel('Attach files').setInputFiles({ name: 'map.jpg', mimeType: '', buffer: Buffer.alloc(5000) })
+  const retryNow = () =>
+    page.evaluate(() =>
+      [...document.querySelectorAll('button')].find(({ textContent }) => textContent === 'Retry now')?.click(),
+    )
+  const received = () => retryNow().then(() => page.locator('#received li').allTextContents())
+  await expect.poll(received, { intervals: [200] }).toEqual([expect.stringMatching(/^map.jpg5 kB/)])
+  expect(Object.values(statuses).flat()).toEqual([])
+  await expect(page.locator('#pending li')).toHaveCount(0)
+  expect(complaints.splice(0).filter((line) => !/ERR_FAILED/.test(line))).toEqual([])
 })
 
 test('the outbox example shows what waits, accessibly at both widths, and then sends it @slow', async ({

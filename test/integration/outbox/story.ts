@@ -58,7 +58,7 @@ export async function story(browser: Browser, site: Site): Promise<void> {
   site.stallsAt = Number.POSITIVE_INFINITY
   for (const one of [a, b]) await one.tab.reload()
   await arrival(TRIP, 'publish')
-  const chunks = answered(204)
+  const chunks = answered(204).filter(({ method }) => method === 'PATCH')
   assert.deepEqual(
     chunks.map(({ offset }) => offset / MIB),
     [0, 1, 2, 3],
@@ -81,7 +81,7 @@ export async function story(browser: Browser, site: Site): Promise<void> {
   await a.save(TRIP, 'repeated')
   await arrival(TRIP, 'repeated')
   const key = (await site.received('Work')).at(-1)?.key
-  await until(() => answered(200).some((one) => one.key === key))
+  await until(() => site.requests.filter((one) => one.key === key).length > 1)
   site.losesReplies = false
 
   // A refused change holds its document until the user decides.
