@@ -10,6 +10,8 @@ const EVERY_MIN = 100
 const EVERY_MAX: number = 366 * 24 * 3600 * 1000
 /** With `missed: 'skip'`, a task that would be more than this many milliseconds late is skipped. */
 const LATE_MAX = 60_000
+/** A time that is fewer milliseconds ago than this has been reached by the clock, not jumped over. */
+const ON_TIME_MS = 2000
 /** The maximum number of tasks that one transaction adds. */
 const TASKS_MAX = 32
 /** The maximum total size of those tasks, in bytes. */
@@ -59,7 +61,7 @@ export function newSchedule(
   }
   const next = firstAfter(schedule, now)
   if (next === 0) throw refuse('cron', `${cron} matches no future time`)
-  return { ...schedule, next }
+  return { ...schedule, next, served: now }
 }
 
 function timesOf(times: ScheduleTimes): Pick<Schedule, 'cron' | 'tz' | 'every'> & { readonly start: number } {
@@ -116,14 +118,15 @@ function timeOf(argument: string, value: unknown): number {
  */
 export function replaceSchedule(added: Schedule, known: Schedule | null, now: number): Schedule {
   if (known === null) return added
-  const { cron, tz, every, next, last, unknown } = known
+  const { cron, tz, every, next, served, last, unknown } = known
   const replaced = { ...added, unknown, ...(last === undefined ? {} : { last }) }
   const wanted = added.start ?? 0
   // Schedules stored by older versions have no `start`. For those, assume that the start is
   // unchanged if `next` is a whole number of intervals after the new start.
   const start = known.start ?? (every > 0 && (next - wanted) % every === 0 ? wanted : 0)
   const isSame = cron === added.cron && tz === added.tz && every === added.every && start === wanted
-  return { ...replaced, next: isSame && next !== 0 ? nextTime(known, now) : firstAfter(added, now) }
+  if (isSame && next !== 0) return { ...replaced, next: nextTime(known, now), served }
+  return { ...replaced, next: firstAfter(added, now), served: Math.max(served ?? 0, now) }
 }
 
 /**
@@ -136,6 +139,19 @@ function firstAfter({ cron, tz, every, start = 0 }: Omit<Schedule, 'template'>, 
 }
 
 /**
+ * Returns the stored `next`, or the first time after `served` if the clock has passed that mark.
+ * A clock that was behind has lowered `next`, and its correction must not repeat the times between.
+ * Up to the mark, `next` holds, because the mark may come from a clock that was far ahead.
+ */
+function nextUnserved(schedule: Schedule, now: number): number {
+  const { next, served } = schedule
+  if (next === 0 || served === undefined || now < served) return next
+  if (next === served && now < served + ON_TIME_MS) return next
+  const first = firstAfter(schedule, served)
+  return first === 0 ? 0 : Math.max(next, first)
+}
+
+/**
  * Returns when the next task is due. Normally this is the stored `next`.
  *
  * But a dispatcher whose clock was ahead may have added tasks early, and advanced `next` too far.
@@ -144,7 +160,8 @@ function firstAfter({ cron, tz, every, start = 0 }: Omit<Schedule, 'template'>, 
  * time, so `next` stays.
  */
 export function nextTime(schedule: Schedule, now: number): number {
-  const { cron, tz, every, next, start = 0 } = schedule
+  const { cron, tz, every, start = 0 } = schedule
+  const next = nextUnserved(schedule, now)
   if (next !== 0 && next <= now) return next
   const first = firstAfter(schedule, now)
   if (next === 0 || first === 0) return Math.max(next, first)
@@ -178,7 +195,7 @@ interface DueTimes {
  */
 export function dueTimes(schedule: Schedule, now: number, room: number = TASKS_MAX): DueTimes {
   const { missed, template, cron, tz, every } = schedule
-  let { next } = schedule
+  let next = nextUnserved(schedule, now)
   if (next === 0 || next > now) return { due: [], next }
   if (missed === 'all') {
     const most = Math.min(room, TASKS_MAX, Math.max(1, Math.floor(TASKS_BYTES_MAX / encodeRecord(template).length)))

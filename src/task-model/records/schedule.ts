@@ -54,6 +54,11 @@ export interface Schedule {
   readonly missed: MissedTimes
   /** When the next task is due, in milliseconds since 1970; 0 if never. */
   readonly next: number
+  /**
+   * The latest time that has had its turn, in milliseconds since 1970. At first it is the time at
+   * which the schedule began. Unlike `next`, it never decreases. Older versions omit it.
+   */
+  readonly served?: number | undefined
   /** The `start` option in milliseconds since 1970; 0 if none was given. Older versions omit it. */
   readonly start?: number
   /** Omitted for `allow`. */
@@ -65,7 +70,7 @@ export interface Schedule {
   readonly unknown?: UnknownFields
 }
 
-const KNOWN = new Set(['v', 'cron', 'tz', 'every', 'missed', 'next', 'start', 'overlap', 'last'])
+const KNOWN = new Set(['v', 'cron', 'tz', 'every', 'missed', 'next', 'served', 'start', 'overlap', 'last'])
 
 /**
  * Encodes a schedule: four bytes with the header's length, the header in JSON, and the template
@@ -93,6 +98,7 @@ export function readSchedule(bytes: Uint8Array | null): Schedule | null {
       every: Math.round(field.amount('every')),
       missed: field.oneOf('missed', ['skip', 'once', 'all']),
       next: Math.round(field.amount('next')),
+      ...(field.has('served') ? { served: Math.round(field.amount('served')) } : {}),
       ...(field.has('start') ? { start: Math.round(field.amount('start')) } : {}),
       ...(field.has('overlap') ? { overlap: field.oneOf('overlap', ['allow', 'skip']) } : {}),
       ...(field.has('last') ? { last: field.text('last') } : {}),
