@@ -11,6 +11,8 @@ import { keepStorage } from './tab/persistence.ts'
 
 /** The longest wait for an idle moment after a keeper has opened, in milliseconds. */
 const IDLE_MAX = 1000
+/** How long a deletion is left to the page that has called `Keeper.forget`, in milliseconds. */
+const RESUME_AFTER = 2000
 
 /**
  * Starts the background work of an open keeper: prefetching lazily loaded code, requesting
@@ -27,6 +29,8 @@ export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: st
     keeper.dispatchEvent(keeperEvent('notice', why))
     attempt(() => onNotice?.(why))
     end(why.message)
+    // That page may be gone, and this one may have blocked the deletion while it was frozen.
+    setTimeout(() => backgroundChunk().then(({ resumeForgetting }) => resumeForgetting(), swallow()), RESUME_AFTER)
   })
 }
 

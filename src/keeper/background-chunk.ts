@@ -1,4 +1,5 @@
 export { keepName, nameDevices, withDevices } from './admin/device-names.ts'
+export { resumeForgetting, sealIfForgotten } from './admin/finish-forget.ts'
 export { forget } from './admin/forget.ts'
 export { inspection } from './admin/inspection.ts'
 export { checkVoters, stepDown } from './admin/leadership.ts'

@@ -232,12 +232,16 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * exist only here. They go to a page in another browser, to a gateway, or to a signaling server
    * that is a voter. `force: true` skips that step.
    *
+   * The deletion is atomic: after an interruption, pages find either all of the data or none. If a
+   * frozen tab keeps some of it on the disk, the call resolves with a warning in the console. No
+   * page opens that data, and it is deleted as soon as possible.
+   *
    * If this page has had the ensemble open, `ensemble` is the only option needed. Otherwise pass
    * the options of `open`.
    *
    * @throws `KeeperError` with `BadArguments` if nobody can take over within 10 s. Nothing is
    * deleted then, and the message names the devices that could not continue. `Unsupported` for a
-   * page without a replica.
+   * page without a replica. `StorageFailed` if the disk is full and a tab blocks the deletion.
    */
   static async forget(options: KeeperOpenOptions & { readonly force?: boolean }): Promise<void> {
     hostOf(checkOpenOptions(options))?.refuse('forget')

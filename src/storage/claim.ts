@@ -23,10 +23,11 @@ import {
   surveyFree,
 } from './choose.ts'
 import { browserId, isForbidden, openDatabase, storageFailed, storageForbidden, storedReplicas } from './database.ts'
+import { databaseNames, liveDatabases, scopeOf, withoutForgotten } from './forgotten.ts'
 import { chooseParent, type MakeFirstLog, writeFork } from './fork.ts'
 import { identityIn, type JournalOptions } from './indexeddb-txn-log.ts'
 import { type HeldLock, type Locks, tryIdentity, tryLock, waitForLock } from './locks.ts'
-import { BROWSER_DATABASE, bootstrapLock, databaseName, type Identity, identityOf } from './names.ts'
+import { BROWSER_DATABASE, bootstrapLock, databaseName, databasePrefix, type Identity, identityOf } from './names.ts'
 import { createIdentity, deleteLog, type OpenedIdentity, openIdentity } from './open-identity.ts'
 import { createLog } from './recover.ts'
 import { deleteReplacedLogs } from './replaced-logs.ts'
@@ -180,7 +181,7 @@ export async function claimIdentity(
   const databases = options.databases ?? globalThis.indexedDB
   const locks = options.locks ?? (globalThis.navigator.locks as Locks)
   const name = databaseName(options.name, identity)
-  if (!(await databases.databases()).some((one) => one.name === name)) return null
+  if (!(await liveDatabases(databases)).includes(name)) return null
   const lock = await tryIdentity(locks, identity)
   if (lock === null) return null
   try {
@@ -355,15 +356,23 @@ const ensemblesOf = (local: readonly LocalIdentity[]): ReadonlySet<EnsembleId> =
   new Set(local.map(({ identity }) => identity.ensemble))
 
 /**
- * Returns every identity of this ensemble name in this browser, and takes the locks that are free.
+ * Returns every identity of this ensemble name in this browser that is not forgotten, and takes the
+ * locks that are free.
  */
 async function localIdentities(options: ClaimOptions, locks: Locks, databases: IDBFactory): Promise<LocalIdentity[]> {
   // The result is not needed. The query itself makes browsers evict pages from their back/forward
   // cache, which frees the locks that those pages hold.
   await locks.query()
+  const names = await databaseNames(databases)
+  // The page has sealed every earlier `forget`. This one is later, and would delete a new log too.
+  if (names.some((name) => scopeOf(name) === databasePrefix(options.name)))
+    throw new KeeperError(
+      'Aborted',
+      `Keeper.forget deleted "${options.name}" while this page opened it: open it again.`,
+    )
   const local: LocalIdentity[] = []
-  for (const { name } of await databases.databases()) {
-    const identity = name === undefined ? null : identityOf(options.name, name)
+  for (const name of withoutForgotten(names)) {
+    const identity = identityOf(options.name, name)
     if (identity !== null) local.push({ identity, lock: await tryIdentity(locks, identity) })
   }
   return local

@@ -10,6 +10,7 @@ import type { EnsembleId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { checksum } from './checksum.ts'
 import { deleteDatabase, storageFailed } from './database.ts'
+import { liveDatabases } from './forgotten.ts'
 import { identityOf } from './names.ts'
 
 const SUFFIX = '/aside'
@@ -69,7 +70,7 @@ export async function keepCopy(
 
 /** Returns the names of the databases that hold copies of this ensemble. */
 async function databasesOf(databases: IDBFactory, name: string, ensemble: EnsembleId): Promise<string[]> {
-  const names = (await databases.databases()).flatMap((one) => one.name ?? [])
+  const names = await liveDatabases(databases)
   return names.filter(
     (one) => one.endsWith(SUFFIX) && identityOf(name, one.slice(0, -SUFFIX.length))?.ensemble === ensemble,
   )

@@ -1,8 +1,9 @@
-import { wrap } from 'idb'
+import { type IDBPDatabase, wrap } from 'idb'
 import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { retryAborted, transact } from '../base/transactions.ts'
-import { identityOf } from './names.ts'
+import { liveDatabases } from './forgotten.ts'
+import { BROWSER_DATABASE, identityOf } from './names.ts'
 import { CLAIMS_PER_SCHEMA, type Database, SCHEMA_VERSION } from './schema.ts'
 
 /**
@@ -114,11 +115,11 @@ export async function deleteDatabase(databases: IDBFactory, name: string): Promi
   await settled<unknown>(databases.deleteDatabase(name), name, () => {})
 }
 
-/**
- * Returns the random id of this browser profile, generated on first use. All replicas of the
- * profile are one failure domain.
- */
-export async function browserId(databases: IDBFactory, name: string): Promise<string> {
+/** Opens the database with the store `browser`, and generates the profile's id on first use. */
+export async function openBrowserDatabase(
+  databases: IDBFactory,
+  name: string = BROWSER_DATABASE,
+): Promise<IDBPDatabase> {
   const database = await retryAborted(() => {
     const request = databases.open(name, 1)
     request.onupgradeneeded = () => {
@@ -126,9 +127,15 @@ export async function browserId(databases: IDBFactory, name: string): Promise<st
     }
     return settled<IDBDatabase>(request, name, (late) => late.close())
   })
+  return wrap(database)
+}
+
+/** Returns the random id of this browser profile, whose replicas are one failure domain. */
+export async function browserId(databases: IDBFactory, name: string): Promise<string> {
+  const database = await openBrowserDatabase(databases, name)
   try {
     const id: unknown = await transact(
-      () => wrap(database).transaction('browser'),
+      () => database.transaction('browser'),
       ({ store }) => store.get('id'),
     )
     if (typeof id !== 'string') throw storageFailed(`database ${name} holds no id`)
@@ -140,14 +147,14 @@ export async function browserId(databases: IDBFactory, name: string): Promise<st
 
 /**
  * Returns the replicas of this ensemble that have a database in this browser, whether they are
- * running or not. Opens none of the databases.
+ * running or not, unless it is forgotten. Opens none of the databases.
  */
 export async function storedReplicas(
   name: string,
   ensemble: EnsembleId,
   databases: Pick<IDBFactory, 'databases'> = indexedDB,
 ): Promise<readonly ReplicaId[]> {
-  const identities = (await databases.databases()).map((one) => identityOf(name, one.name ?? ''))
+  const identities = (await liveDatabases(databases)).map((one) => identityOf(name, one))
   return identities.flatMap((identity) => (identity?.ensemble === ensemble ? [identity.replica] : []))
 }
 

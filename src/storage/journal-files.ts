@@ -30,8 +30,11 @@ export interface JournalFiles {
    * browser does not support such files, or a terminating worker still has the file open.
    */
   open(identity: Identity): Promise<JournalFile>
-  /** The whole file; null if there is none. Rejects with `StorageFailed` if it cannot be read. */
-  read(identity: Identity): Promise<Uint8Array | null>
+  /**
+   * The whole file; null if there is none. Rejects with `StorageFailed` if it cannot be read in
+   * `attempts` attempts. This call does not need the replica's lock.
+   */
+  read(identity: Identity, options?: { readonly attempts: number }): Promise<Uint8Array | null>
   /**
    * Resolves with true as soon as no worker has the file open, or with false after a few seconds.
    */
@@ -50,11 +53,11 @@ const CLOSED_WITHIN_MS = 3000
  */
 const SILENT_MS = 2000
 
-/** Rejects if the browser does not answer within SILENT_MS. */
-export function answered<T>(work: Promise<T>): Promise<T> {
+/** Rejects if the browser does not answer within `ms` milliseconds. */
+export function answered<T>(work: Promise<T>, ms: number = SILENT_MS): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined
   const silence = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer for ${SILENT_MS} ms`)), SILENT_MS)
+    timer = setTimeout(() => reject(new Error(`no answer for ${ms} ms`)), ms)
   })
   return Promise.race([work, silence]).finally(() => clearTimeout(timer))
 }
@@ -110,13 +113,13 @@ export const OPFS: JournalFiles = {
     }
   },
 
-  async read(identity) {
+  async read(identity, { attempts } = { attempts: ATTEMPTS }) {
     for (let attempt = 1; ; attempt++) {
       try {
         return await answered(contentOf(nameOf(identity)))
       } catch (error) {
         if (error instanceof DOMException && error.name === 'NotFoundError') return null
-        if (attempt === ATTEMPTS) {
+        if (attempt === attempts) {
           const what = `the file ${nameOf(identity)}, which may hold this log's last writes, cannot be read`
           throw storageFailed(`${what} (${error}): allow this site to store files, and open it again`, error)
         }
@@ -145,10 +148,17 @@ export const OPFS: JournalFiles = {
   },
 }
 
+/** Lists the names of a folder's entries. */
+export async function namesIn(folder: FileSystemDirectoryHandle): Promise<string[]> {
+  const names: string[] = []
+  for await (const name of folder.keys()) names.push(name)
+  return names
+}
+
 /** Lists this browser's journals of an ensemble, including the spare ones. */
 export async function journalsOf(ensemble: EnsembleId): Promise<Identity[]> {
   const found: Identity[] = []
-  for await (const name of (await root()).keys()) {
+  for (const name of await namesIn(await root())) {
     const replica = Number(name.split('-').at(-1))
     if (isReplicaId(replica) && name === nameOf({ ensemble, replica })) found.push({ ensemble, replica })
   }

@@ -8,7 +8,7 @@ export interface Identity {
 }
 
 /** The names of all databases of ensembles with this name begin with this text. */
-const databasePrefix = (name: string): string => `tabkeeper/${encodeURIComponent(name)}/`
+export const databasePrefix = (name: string): string => `tabkeeper/${encodeURIComponent(name)}/`
 
 export const databaseName = (name: string, { ensemble, replica }: Identity): string =>
   `${databasePrefix(name)}${ensemble}/${replica}`

@@ -2,19 +2,25 @@
 // devices can continue, this browser's votes are first transferred to *heirs*: members in other
 // browsers that are linked to this page.
 
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import { replicaLock } from '../../base/liveness-locks.ts'
 import { isWitness } from '../../base/witness-id.ts'
-import { deleteAll, ensemblesHere, storedReplicas } from '../../member/local-data.ts'
+import { warn } from '../../client/known-options.ts'
+import { commitForget, deleteForgotten, ensemblesHere, sealForget, storedReplicas } from '../../member/local-data.ts'
 import { attempt } from '../../signaling/uncaught.ts'
+import { storageFailed } from '../../storage/database.ts'
+import { answered } from '../../storage/journal-files.ts'
+import { bootstrapLock } from '../../storage/names.ts'
 import type { KeeperOpenOptions } from '../api.ts'
-import { forgetGroup, isRemembered } from '../joining/groups.ts'
+import { isRemembered } from '../joining/remembered-groups.ts'
 import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere, usesServers } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import { checkPlatform } from '../page/platform.ts'
 import { devicesElsewhere } from './device-names.ts'
+import { resumeForgetting, sealIfForgotten, signOut } from './finish-forget.ts'
 import { runsElsewhere } from './other-pages.ts'
 import { askOthersToEnd, openedWith } from './signed-out.ts'
 
@@ -24,6 +30,12 @@ const SEARCH_MAX = 10_000
 const GIVE_MAX = 10_000
 /** How long to wait for the other pages of this browser to close their keepers, in milliseconds. */
 const END_MAX = 5000
+/**
+ * How long to wait for the deletion, in milliseconds, and how long if a frozen page is known to
+ * block it. It continues in the background.
+ */
+const DELETE_MAX = 10_000
+const DELETE_BLOCKED_MAX = 1000
 /** The interval between attempts, in milliseconds. */
 const RETRY = 250
 /** The maximum number of heirs that get a vote. */
@@ -34,7 +46,8 @@ type Open = (options: CheckedOptions) => Promise<Keeper>
 /**
  * Transfers the votes, closes all keepers and deletes the data. `open` opens a temporary keeper for
  * the transfer, which `force` skips. Rejects with `BadArguments`, before deleting anything, if no
- * heir takes over.
+ * heir takes over. Once the deletion is committed, it resolves even if some data cannot be deleted
+ * yet.
  */
 export async function forget(given: KeeperOpenOptions & { readonly force?: boolean }, open: Open): Promise<void> {
   const { ensemble: name, signal } = given
@@ -46,23 +59,53 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
   if (!leavesGroup && (options.server !== undefined || options.role === 'client'))
     throw new KeeperError('Unsupported', 'With `server` or the role client, a page stores no data to forget.')
   checkPlatform('member', usesServers(options) ? options : {})
-  // This browser stores no log. At most the entry that `Keeper.openGroup` writes to localStorage is
-  // left, and `forgetGroup` removes it.
-  if (!leavesGroup && (await ensemblesHere(name)).size === 0) return forgetGroup(name)
-  const keeper = given.force === true ? null : await openHere(options, open)
+  const ensembles = await ensemblesHere(name)
+  const keeper = given.force === true || ensembles.size === 0 ? null : await openHere(options, open)
   try {
     const needsHeirs = keeper !== null && !(await votesAtServer(keeper))
     if (needsHeirs && !mayHaveMembersElsewhere(options))
       throw refuse('Without `signaling` no other browser can take over, so this one may have the only copy.')
     // `theEnd` builds the error that explains that no other browser can take over.
     if (needsHeirs && (await untilHeirs(keeper, signal)).length === 0) throw await theEnd(keeper)
-    await endOthers(name, keeper)
-    if (needsHeirs) await giveVotes(keeper, signal)
+    if (needsHeirs) {
+      // The other pages close first, because a vote could move back to them.
+      askOthersToEnd(name, keeper)
+      await untilOthersEnd(ensembles, keeper)
+      await giveVotes(keeper, signal)
+    }
   } finally {
     await keeper?.close()
   }
-  await deleteAll(name)
-  forgetGroup(name)
+  await deleteData(name)
+}
+
+/** Commits the deletion, and performs as much of it as the other pages allow. */
+export async function deleteData(name: string): Promise<void> {
+  const ensembles = await ensemblesHere(name)
+  // A full disk may have no room for the record. The data is then deleted without a commit point,
+  // and the call rejects if that fails.
+  const isCommitted = await commitForget(name).then(() => true, swallow(false))
+  await signOut(name)
+  // The other pages get time to end their sessions, before the deletion stops their replicas.
+  const patience = (await untilOthersEnd(ensembles, null)) ? DELETE_MAX : DELETE_BLOCKED_MAX
+  if (!isCommitted) {
+    const signal = AbortSignal.timeout(DELETE_MAX)
+    await navigator.locks
+      .request(bootstrapLock(name), { signal }, () => sealForget(name))
+      .catch((error: unknown) => {
+        throw storageFailed(`"${name}" could not be deleted (${error}): close this site's other tabs.`, error)
+      })
+  }
+  try {
+    await sealIfForgotten(name, { signal: AbortSignal.timeout(patience) })
+    await answered(deleteForgotten(name), patience)
+  } catch (error) {
+    swallow()(error)
+    resumeForgetting()
+    warn(
+      `"${name}" is forgotten, and no page can open its data. But some of it is still on the disk, probably because a frozen tab has it open. It is deleted when that tab wakes or closes, or at the next Keeper.open.`,
+    )
+  }
 }
 
 /**
@@ -129,18 +172,18 @@ const refuse = (why: string): KeeperError =>
   new KeeperError('BadArguments', `${why} With force: true, the data here is deleted anyway.`, { path: 'force' })
 
 /**
- * Makes all other keepers of this ensemble in this browser close, and waits up to `END_MAX` for
- * their replicas to stop. A frozen page may take longer, and is then ignored.
+ * Waits up to `END_MAX` until no replica of these ensembles runs in this browser, except for that
+ * of `keeper`. Resolves with false if one still runs then, as in a frozen page.
  */
-async function endOthers(name: string, keeper: Keeper | null): Promise<void> {
-  askOthersToEnd(name, keeper)
+async function untilOthersEnd(ensembles: ReadonlySet<EnsembleId>, keeper: Keeper | null): Promise<boolean> {
   const replica = keeper === null ? null : (await keeper.inspect()).replica
   const until = performance.now() + END_MAX
-  for (const ensemble of await ensemblesHere(name)) {
+  for (const ensemble of ensembles) {
     const own = replica === null ? '' : replicaLock({ ensemble, replica })
     // Not a busy loop: `runsElsewhere` waits for the Web Locks of the other pages' replicas.
-    while ((await runsElsewhere(ensemble, own)) && performance.now() < until);
+    while (await runsElsewhere(ensemble, own)) if (performance.now() >= until) return false
   }
+  return true
 }
 
 /**

@@ -1,4 +1,5 @@
 import { swallow } from '../../base/debug.ts'
+import { liveDatabases } from '../../storage/forgotten.ts'
 import { identityOf } from '../../storage/names.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
@@ -44,7 +45,7 @@ export function endWhenForgotten(
   opened.set(keeper.ensemble, options)
   const over = new AbortController()
   const { signal } = over
-  const message = `This browser has forgotten "${keeper.ensemble}": its user has signed out, and the data here are deleted.`
+  const message = `This browser has forgotten "${keeper.ensemble}": its user has signed out, and no page can open the data here.`
   const removed = (): void => {
     if (signal.aborted) return
     over.abort()
@@ -53,12 +54,19 @@ export function endWhenForgotten(
   const asked = ({ key, newValue }: StorageEvent): void => {
     if (key === keyOf(keeper.ensemble) && newValue !== null && newValue !== String(keeper.sessionId)) removed()
   }
-  // A page in the back/forward cache may have missed the event.
-  const shown = ({ persisted }: PageTransitionEvent): void => {
-    if (!persisted || options.role === 'client') return
-    const isLog = ({ name = '' }: IDBDatabaseInfo): boolean => identityOf(keeper.ensemble, name) !== null
-    indexedDB.databases().then((all) => all.some(isLog) || removed(), swallow())
+  // A page that was still opening, or in the back/forward cache, may have missed the event. The
+  // next user may have created an ensemble of the same name since, so the ids are compared.
+  let own: readonly string[] | undefined
+  const check = async (): Promise<void> => {
+    if (options.role === 'client') return
+    const stored = (await liveDatabases()).flatMap((one) => identityOf(keeper.ensemble, one)?.ensemble ?? [])
+    own ??= stored
+    if (!stored.some((id) => own?.includes(id))) removed()
   }
+  const shown = ({ persisted }: PageTransitionEvent): void => {
+    if (persisted) check().catch(swallow())
+  }
+  check().catch(swallow())
   addEventListener('storage', asked, { signal })
   addEventListener('pageshow', shown, { signal })
   keeper.onState(({ state }) => {

@@ -6,6 +6,8 @@ import { refuse } from '../../client/arguments.ts'
 import { checkOptions, warn } from '../../client/known-options.ts'
 import { uncaught } from '../../client/state-listeners.ts'
 import { attempt } from '../../signaling/uncaught.ts'
+import { sealIfForgotten } from '../admin/finish-forget.ts'
+import { deleteData } from '../admin/forget.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, OPEN, warnOfUnused } from '../options.ts'
@@ -17,6 +19,7 @@ import {
   withoutInvitation,
   writeInvitation,
 } from './invitation-text.ts'
+import { allowGroup, dropLeftGroups, GROUPS_KEY, type Group, groupsAt, store, wasLeft } from './remembered-groups.ts'
 
 /** The options of {@link Keeper.openGroup}. The inherited ones are those of {@link Keeper.open}. */
 export interface GroupOptions extends Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> {
@@ -31,20 +34,6 @@ export interface GroupOptions extends Omit<KeeperOpenOptions, 'ensemble' | 'role
   readonly onInvitation: (groups: { readonly invited: string; readonly current: string }) => boolean | Promise<boolean>
 }
 
-/**
- * A remembered group. It has a `secret` if this browser created it, and an `invitation` if the
- * browser joined it.
- */
-interface Group {
-  readonly ensemble: string
-  readonly secret?: string
-  readonly invitation?: string
-  /** The ensemble's id, once the group has been opened. */
-  readonly id?: string
-  /** True from when this browser generates the group until it has first been opened. */
-  readonly isNew?: true | undefined
-}
-
 interface Keepers extends Pick<typeof Keeper, 'join'> {
   readonly open: (options: CheckedOptions) => Promise<Keeper>
 }
@@ -52,45 +41,12 @@ interface Keepers extends Pick<typeof Keeper, 'join'> {
 /** The valid options, each with names that users may write by mistake. */
 const GROUP = { ...OPEN, ensemble: '', name: 'group app', onInvitation: 'onInvite confirm' }
 const SET_BY_GROUP = ['ensemble', 'role', 'secret', 'create', 'server']
-const KEY = 'tabkeeper:groups:'
 const NAME_LENGTH_MAX = 64
 const GUEST_LINK = {
   code: 'GuestLink',
   message:
     "This page's URL has a guest's link, which openGroup ignores. Pass it to workFor, or create the link with a `page` that does.",
 } as const
-
-/**
- * Returns the remembered groups, the current one first. Earlier groups are kept until
- * `Keeper.forget`, because their data cannot be opened without their secrets.
- */
-const groupsAt = (key: string): readonly Group[] => JSON.parse(localStorage.getItem(key) ?? '[]')
-
-function store(key: string, groups: readonly Group[]): void {
-  if (groups.length === 0) localStorage.removeItem(key)
-  else localStorage.setItem(key, JSON.stringify(groups))
-}
-
-const storedKeys = (): string[] => Object.keys(localStorage).filter((one) => one.startsWith(KEY))
-
-export function isRemembered(ensemble: string): boolean {
-  try {
-    return storedKeys().some((key) => groupsAt(key).some((group) => group.ensemble === ensemble))
-  } catch {
-    // This page may not use localStorage, so it has no groups.
-    return false
-  }
-}
-
-/** Deletes what `openGroup` has remembered of this ensemble. */
-export function forgetGroup(ensemble: string): void {
-  for (const key of storedKeys()) {
-    store(
-      key,
-      groupsAt(key).filter((group) => group.ensemble !== ensemble),
-    )
-  }
-}
 
 /** Opens the group from the URL's invitation, or else the remembered group, or else a new one. */
 export async function openGroup(given: GroupOptions, keepers: Keepers): Promise<Keeper> {
@@ -102,13 +58,16 @@ export async function openGroup(given: GroupOptions, keepers: Keepers): Promise<
   warnOfUnused(options, SET_BY_GROUP, 'the group sets it')
   const own = Object.fromEntries(Object.entries(options).filter(([key]) => key in OPEN && !SET_BY_GROUP.includes(key)))
   checkOpenOptions({ ...own, ensemble: name, secret: null })
-  const key = KEY + name
+  const key = GROUPS_KEY + name
   try {
     groupsAt(key)
   } catch (cause) {
     throw new KeeperError('StorageFailed', 'This page cannot remember a group: it may not use localStorage.', { cause })
   }
 
+  // A sign-out may have been interrupted before its group was durably dropped.
+  for (const { ensemble } of groupsAt(key)) await sealIfForgotten(ensemble, given)
+  await dropLeftGroups()
   // Choose the current group: apply an invitation in the URL, and then any change of the secret.
   await followAddress(key, given)
   await followChange(key)
@@ -134,6 +93,13 @@ export async function openGroup(given: GroupOptions, keepers: Keepers): Promise<
   addEventListener('hashchange', () => void follow().catch(uncaught), { signal: over.signal })
   try {
     const keeper = await openRemembered(key, group, open)
+    // Another tab may have signed out meanwhile, after this one had read the secret.
+    const { ensemble } = keeper
+    if (await wasLeft(ensemble)) {
+      await keeper.close()
+      await deleteData(ensemble)
+      throw new KeeperError('Aborted', 'The user signed out while this page opened the group: call openGroup again.')
+    }
     keeper.onState(({ state }) => {
       if (state === 'closed') over.abort()
     })
@@ -203,7 +169,8 @@ async function followChange(key: string): Promise<void> {
  * true if the current group has changed. It removes the invitation from the URL, because the
  * invitation contains the secret, and because a reload would ask again.
  */
-async function followAddress(key: string, { onInvitation: ask, onNotice }: GroupOptions): Promise<boolean> {
+async function followAddress(key: string, options: GroupOptions): Promise<boolean> {
+  const { onInvitation: ask, onNotice } = options
   const invited = findInvitation(location.href)
   if (invited === null) return false
   if (invited.role === 'worker') {
@@ -215,6 +182,9 @@ async function followAddress(key: string, { onInvitation: ask, onNotice }: Group
     current === undefined ||
     (!isSame(current, invited) && (await ask({ invited: invited.ensemble, current: current.ensemble })) === true)
   if (changes) {
+    // The user may return to a group that she has left, so that sign-out must be complete first.
+    await sealIfForgotten(invited.ensemble, options)
+    await allowGroup(invited.ensemble)
     const groups = groupsAt(key)
     const group = groups.find((one) => isSame(one, invited))
     const first = group ?? { ensemble: invited.ensemble, invitation: writeInvitation(invited) }
