@@ -9,9 +9,11 @@ const POLL_EVERY = 1000
 
 /**
  * Polls the local tree while there is no connection, and tells the client when it has advanced. A
- * replica can catch up during a moment of network that is too short for its client to connect.
+ * replica can catch up during a moment of network that is too short for its client to connect, and
+ * another tab's log can grow. `onData` is called while there has been data, but no connection, for
+ * a whole interval.
  */
-export function followLocalChanges(sessions: Sessions, ask: AskOffline, clock: Clock): void {
+export function followLocalChanges(sessions: Sessions, ask: AskOffline, clock: Clock, onData?: () => void): void {
   /** The zxid up to which the watches know the tree, or 0 before the first answer. */
   let known = 0
   let cancel = (): void => undefined
@@ -21,6 +23,7 @@ export function followLocalChanges(sessions: Sessions, ask: AskOffline, clock: C
     if (!isAway()) return
     const zxid = reply ? decodeReply(reply).header.zxid : 0
     if (known > 0 && zxid > known) sessions.client.localDataChanged()
+    if (known > 0) onData?.()
     known = Math.max(known, zxid)
     schedule()
   }

@@ -1,16 +1,13 @@
-// Implements the option `offline` of `Keeper.open`: decides when a keeper opens without a session,
-// and where its reads go meanwhile.
+// Implements the option `offline` of `Keeper.open`: decides when a keeper opens without a session.
+// Its worker then answers reads from the browser's newest log (replica/service/newest-tree.ts).
 import { swallow } from '../base/debug.ts'
 import { followLocalChanges } from '../client/local-changes.ts'
-import type { AskOffline } from '../client/offline-reads.ts'
+import { ZXID_PROBE } from '../client/offline-reads.ts'
 import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
 import { type CheckedOptions, warnOfUnused } from './options.ts'
-import { BrowserData } from './tab/browser-data.ts'
 
 export interface OfflineOpening {
-  /** Replaces the backend's `askOffline`. */
-  readonly ask: AskOffline
   /**
    * Resolves when the keeper may open without a session, which may be never. `retired` aborts when
    * the secret has changed.
@@ -25,8 +22,6 @@ export function offlineOpening(options: CheckedOptions, backend: Backend): Offli
     warnOfUnused(options, ['offline'], 'only a member in a browser reads without a session')
     return null
   }
-  let onNewer = (): void => undefined
-  const data = new BrowserData(askOffline, () => onNewer())
   const start: OfflineOpening['start'] = (sessions, retired) =>
     new Promise((resolve) => {
       // After a change of the secret, this tab's next `open` waits, and so rejects with WrongSecret.
@@ -36,28 +31,25 @@ export function offlineOpening(options: CheckedOptions, backend: Backend): Offli
       // `forget`, `recover` and `changeSecret` need a session.
       const mustWait =
         options.heldHere || options.fork || options.needsSession || inTabStorage((storage) => storage.getItem(mark))
-      onNewer = () => {
-        if (sessions.state === 'connected') return data.reset()
-        sessions.client.localDataChanged()
+      const onData = (): void => {
         if (!mustWait) resolve()
       }
-      const closed = new AbortController()
-      sessions.onState(({ state }) => {
-        if (state === 'connected') data.reset()
-        else if (state === 'closed') closed.abort()
-      })
-      if (ensembleId !== undefined) data.share(ensembleId, closed.signal)
-      // If the replica has failed, the session reports that.
-      const announce = (): void => void data.announce().catch(swallow())
+      const look = async (): Promise<void> => {
+        // If the replica has failed, the session reports that.
+        const [reply] = await askOffline([ZXID_PROBE]).catch(swallow([]))
+        if (!reply || sessions.state === 'connected') return
+        sessions.client.localDataChanged()
+        onData()
+      }
       const { onrenewed } = backend
       backend.onrenewed = () => {
         onrenewed?.()
-        announce()
+        void look()
       }
-      announce()
-      followLocalChanges(sessions, askOffline, backend.clock)
+      void look()
+      followLocalChanges(sessions, askOffline, backend.clock, onData)
     })
-  return { ask: data.ask, start }
+  return { start }
 }
 
 /** Returns null if this page may not use sessionStorage. */

@@ -185,7 +185,7 @@ export class JournaledLog implements TxnLog {
     this.#closed = true
     const file = this.#file
     this.#file = null
-    if (file !== null) this.#write([], STRICT).catch(swallow())
+    if (file !== null) this.#write([], { ...STRICT, committed: this.#committed }).catch(swallow())
     await this.#database.close()
     file?.close()
   }

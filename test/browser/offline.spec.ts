@@ -1,6 +1,7 @@
 import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
+import { AWAKE, type Puppet, Puppets } from './puppets.ts'
 import { LogServer } from './server-vote.ts'
 
 const [OPEN, FORWARD] = blocksOf('test/browser/offline.spec.ts', 'docs/guides/offline.md', 2) as [string, string]
@@ -94,6 +95,47 @@ test('a device opens without its server, reads in two tabs, and catches up', asy
   await expect.poll(async () => (await seen.jsonValue()).sort()).toEqual(['join', 'new', 'old'])
   await reload(first)
   expect(await openGroup(first)).toEqual(['save waiting', 'publish delayed'])
+})
+
+test('new tabs read the newest log beside a frozen tab, and after that tab has closed', async ({ server: site }) => {
+  const puppets = new Puppets(site.origin, AWAKE)
+  await puppets.start()
+  const open = async (): Promise<Puppet> => {
+    const tab = await puppets.open()
+    await tab.page.evaluate(async (url) => {
+      const options = { name: 'notes', signaling: [url], onInvitation: () => false, offline: true }
+      window.keeper = await window.tabkeeper.Keeper.openGroup(options)
+    }, server.url)
+    return tab
+  }
+  const write = ({ page }: Puppet, day: string) =>
+    page.evaluate(async (text) => {
+      await window.keeper.connected()
+      await window.keeper.cell('note').set(text)
+      // A write records that the earlier ones are committed.
+      await window.keeper.cell('later').set(text)
+    }, day)
+  const read = ({ page }: Puppet) => page.evaluate(async () => (await window.keeper.cell('note').get())?.value)
+  try {
+    const first = await open()
+    await first.page.evaluate(() => window.keeper.connected().then(() => window.keeper.invitation()))
+    const hasVote = () =>
+      first.page.evaluate(() => window.keeper.inspect().then((now) => now.joint || now.voters.includes(now.replica)))
+    await expect.poll(hasVote).toBe(false)
+    const monday = await open()
+    await write(monday, 'Monday')
+    await monday.page.evaluate(() => window.keeper.close())
+    await write(first, 'Friday')
+    await server.kill()
+    await first.freeze()
+    // One tab gets Monday's log, and the other one an empty log.
+    const tabs = [await open(), await open()]
+    for (const tab of tabs) expect(await read(tab)).toBe('Friday')
+    await first.page.close()
+    for (const tab of tabs) expect(await read(tab)).toBe('Friday')
+  } finally {
+    await puppets.end()
+  }
 })
 
 test('the recipe forwards offline writes in order, and once although the page ends in between', async ({

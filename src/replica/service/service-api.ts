@@ -40,6 +40,8 @@ export interface StartOptions {
     /** Do not refuse with `StillRunning` if other tabs hold logs of the parent. */
     readonly ignoresRunning: boolean
   }
+  /** Makes `answerOffline` read the newest log of this browser, which may be another tab's. */
+  readonly offline?: boolean
   /** True on a phone. Such a replica votes only if no other one can. */
   readonly phone?: boolean
   /**

@@ -11,6 +11,7 @@ import type { ServerLogSync } from '../server-log/server-log-sync.ts'
 import type { Witness } from '../server-log/witness.ts'
 import type { AdoptedLog, Adoption } from './adoption.ts'
 import type { DeadSessionCloser } from './dead-session-closer.ts'
+import type { NewestTree } from './newest-tree.ts'
 import type { HeldFiles, StartOptions, WorkerEvent } from './service-api.ts'
 import type { SetAsideStore } from './set-aside-copies.ts'
 import type { SiblingWatcher } from './sibling-watcher.ts'
@@ -103,6 +104,8 @@ export interface Running {
    * after a restore from a backup.
    */
   readonly copies: SetAsideStore
+  /** Answers reads without a session. Null without the option `offline`. */
+  readonly newest: NewestTree | null
   /** Detects dead tabs of this browser. */
   readonly siblings: SiblingWatcher
   readonly deadSessions: DeadSessionCloser

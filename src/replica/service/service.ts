@@ -8,6 +8,7 @@ import type { LinkBinding } from '../../base/link.ts'
 import { sessionLock } from '../../base/liveness-locks.ts'
 import type { Claim } from '../../storage/claim.ts'
 import type { StoredCopy } from '../../storage/copies.ts'
+import { OPFS } from '../../storage/journal-files.ts'
 import { type Locks, tryLock } from '../../storage/locks.ts'
 import { adoptionLock } from '../../storage/names.ts'
 import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts'
@@ -22,6 +23,7 @@ import { Witness } from '../server-log/witness.ts'
 import { wakesPage } from '../ticker.ts'
 import { Adoption } from './adoption.ts'
 import { DeadSessionCloser } from './dead-session-closer.ts'
+import { NewestTree } from './newest-tree.ts'
 import { errorData } from './reply.ts'
 import type { HeldFiles, ReplicaService, Started, StartOptions, WitnessWrite, WorkerEvent } from './service-api.ts'
 import type { ClaimedReplica, Running, ServiceParts } from './service-parts.ts'
@@ -114,8 +116,8 @@ export class Service implements ReplicaService {
   }
 
   async answerOffline(packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]> {
-    const { replica } = this.#running
-    return packets.map((packet) => replica.answerOffline(packet))
+    const { replica, newest } = this.#running
+    return newest?.answer(packets) ?? packets.map((packet) => replica.answerOffline(packet))
   }
 
   async copies(): Promise<readonly StoredCopy[]> {
@@ -347,6 +349,17 @@ export class Service implements ReplicaService {
         }),
     })
     const witness = new Witness({ ensemble, main: replica, server, browser, platform })
+    const newest = options.offline
+      ? new NewestTree({
+          databases: indexedDB,
+          journals: OPFS,
+          name: options.ensemble,
+          self: { ensemble, replica: self },
+          own: server,
+          newServer: this.#parts.server,
+          wall: () => platform.wall(),
+        })
+      : null
     this.#started = {
       ensemble,
       mayReopen,
@@ -359,6 +372,7 @@ export class Service implements ReplicaService {
       linkAcceptor,
       introducer,
       copies: new SetAsideStore(indexedDB, options.ensemble, ensemble),
+      newest,
       siblings,
       deadSessions,
       adoption,
@@ -371,6 +385,7 @@ export class Service implements ReplicaService {
     let ticks = 0
     this.#stops.push(
       () => files?.close(),
+      () => newest?.close(),
       () => relay.close(),
       () => siblings.stop(),
       platform.every(TICK_MS, () => {
@@ -408,7 +423,8 @@ export class Service implements ReplicaService {
     return {
       changed: (state) => {
         if (this.#started !== null) {
-          const { adoption, deadSessions, introducer, platform, witness } = this.#started
+          const { adoption, deadSessions, introducer, newest, platform, witness } = this.#started
+          newest?.changed(state)
           deadSessions.serving(state.serving)
           introducer.voters = state.electorate
           adoption.changed(state)
