@@ -24,7 +24,7 @@ import { copyElsewhere, isSpare, otherHolders, SOON } from './copies.ts'
 import { copyIntoStore, nameOf } from './copy-into-store.ts'
 import type { FileLink, FilePeer } from './file-link.ts'
 import { FileLinks, type FileLinksParts } from './file-links.ts'
-import { LARGE_FILE, limitConcurrency, weightOf } from './limit-concurrency.ts'
+import { limitConcurrency, TWO_LARGE_FILES, weightOf } from './limit-concurrency.ts'
 import { maintainFiles, removeUnused } from './maintenance.ts'
 import type { FileKey, Request } from './messages.ts'
 import { base64Url, type Hash } from './pieces.ts'
@@ -72,11 +72,6 @@ export interface KeptFile {
   readonly ops: readonly Op[]
 }
 
-/**
- * The limit for the total weight of files that are stored concurrently: two large files, or more
- * small ones.
- */
-const STORE_CONCURRENCY: number = 2 * LARGE_FILE
 /** The size of the LRU cache of files being served, which saves a lookup for each piece. */
 const SERVED_MAX = 4
 /**
@@ -122,7 +117,7 @@ export class FileHost implements FileKeeper {
   /** The fetches that a worker or reader waits for. */
   readonly #wanted = new Set<{ readonly id: string }>()
   readonly #over = new AbortController()
-  readonly #limited = limitConcurrency(STORE_CONCURRENCY)
+  readonly #limited = limitConcurrency(TWO_LARGE_FILES)
   /** The files from which other browsers have most recently fetched pieces. */
   readonly #served = new Map<string, StoredFile>()
   /** The downloads in progress, by file id. */

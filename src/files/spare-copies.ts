@@ -5,11 +5,10 @@ import type { ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
 import { sleep } from '../recipes/deadline.ts'
 import { COPIES, type CopyParts, copyElsewhere, type Fetcher, otherHolders } from './copies.ts'
-import { CopyQueue } from './copy-queue.ts'
 import type { FileLinks } from './file-links.ts'
 import { findUses } from './file-use.ts'
 import { changeHolders, type Holder } from './holders.ts'
-import { weightOf } from './limit-concurrency.ts'
+import { limitConcurrency, TWO_LARGE_FILES, weightOf } from './limit-concurrency.ts'
 import type { FileKey } from './messages.ts'
 
 /** How often a copy in progress checks whether a task still refers to its file, in milliseconds. */
@@ -47,7 +46,7 @@ interface Spare {
  */
 export class SpareCopies {
   readonly #parts: SpareParts
-  readonly #queue = new CopyQueue()
+  readonly #limited = limitConcurrency(TWO_LARGE_FILES, 'newest first')
   readonly #spares = new Map<string, Spare>()
 
   constructor(parts: SpareParts) {
@@ -98,10 +97,10 @@ export class SpareCopies {
   }
 
   async #make(file: FileKey, parts: SpareTerms & CopyParts): Promise<Holder | null> {
-    const { client, signal, purpose, lost = [] } = parts
+    const { client, purpose, lost = [] } = parts
     if (!(await this.#canImprove(file, parts))) return null
-    const leave = await this.#queue.enter(Math.max(WEIGHT_MIN, weightOf(file.size)), signal, purpose === 'spare input')
-    const holder = await this.#copyWhileUsed(file, parts).finally(leave)
+    const weight = Math.max(WEIGHT_MIN, weightOf(file.size))
+    const holder = await this.#limited(() => this.#copyWhileUsed(file, parts), weight, purpose === 'spare input')
     if (holder === null) return null
     await changeHolders(client, file.id, (holders) => {
       const others = holders.filter((browser) => !lost.includes(browser))

@@ -161,13 +161,13 @@ export interface TaskRecord extends CallFields, Requirements {
   readonly hasInput?: boolean | undefined
   /**
    * The browsers that had the input's files when the task was added. The browser that added the
-   * task is listed last. The dispatcher prefers the workers of these browsers, in this order.
-   * Without files, only the adding browser is listed, and no worker is preferred.
+   * task is listed last, also if there are no files. Dispatchers up to 0.6 prefer the workers of
+   * these browsers, in this order.
    */
   readonly near?: readonly string[] | undefined
   /**
-   * The milliseconds that it took to copy the input's files to a second browser. If several tasks
-   * share a file, each gets a share of that time.
+   * COMPAT(0.6): The milliseconds that it took to copy the input's files to a second browser. If
+   * several tasks share a file, each gets a share of that time. Remove when 0.6 is refused.
    */
   readonly copyTime?: number | undefined
   /**

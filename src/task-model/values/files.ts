@@ -29,11 +29,6 @@ export const storeFor = (context: QueueContext, [first]: readonly UnstoredFile[]
  * and reports their progress as one transfer.
  */
 export class FileSteps {
-  /**
-   * Called with the remaining bytes whenever there is progress. Storing the files and copying them
-   * each count as half of their size.
-   */
-  onBytesLeft: (bytes: number) => void = () => undefined
   readonly #files: readonly UnstoredFile[]
   readonly #progressOf: ReturnType<typeof totalProgress>
 
@@ -41,10 +36,7 @@ export class FileSteps {
     this.#files = files
     this.#progressOf = totalProgress(
       files.map(({ content }) => content.size),
-      (progress) => {
-        this.onBytesLeft(progress.total - progress.done)
-        onProgress?.(progress)
-      },
+      onProgress,
     )
   }
 

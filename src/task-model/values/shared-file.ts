@@ -23,8 +23,8 @@ const known = new WeakMap<ZnodeClient, WeakMap<FileContent, SharedFile>>()
  * The upload of one Blob, shared by all tasks of this session that have the Blob in their input. It
  * is stored and copied only once, and concurrent `queue.add` calls share each step.
  *
- * A caller runs `use`, `store`, `copy` (to a second browser, for durability) and `publish`. It then
- * adds its task to the queue, and calls `named` and `release`.
+ * A caller runs `use`, `store`, perhaps `copy` (to a second browser, for durability), and `publish`.
+ * It then adds its task to the queue, and calls `named` and `release`.
  *
  * An ephemeral *reservation* node protects the file from cleanup until a task refers to it. The
  * file's *record* is a znode that lists its *holders*, the browsers that store it.
@@ -33,10 +33,7 @@ export class SharedFile {
   readonly listeners = new Set<ProgressListener>()
   /** The reference count: how many calls are using the file now. */
   users = 0
-  /**
-   * How long the copy to a second browser took in milliseconds, divided by the number of calls that
-   * waited for it. 0 if no copy was made.
-   */
+  /** COMPAT(0.6): See `TaskRecord.copyTime`. 0 if no copy was made. */
   copyTime = 0
   readonly #parts: SharingParts
   readonly #content: FileContent

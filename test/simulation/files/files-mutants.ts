@@ -118,6 +118,22 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     'void this.#untilSafe(',
   ),
   broken(
+    'remote-task-waits-for-copy',
+    '../tasks/shared-files',
+    'a task that only other browsers can run is written after its copy',
+    '../task-client/file-submitter',
+    '({ stages }) => stages',
+    '() => false',
+  ),
+  broken(
+    'old-worker-waits-for-fetch',
+    '../tasks/shared-files',
+    'a worker of 0.6 fetches each input in its slot',
+    '../task-client/file-submitter',
+    '({ stages }) => stages',
+    '() => true',
+  ),
+  broken(
     'commits-twice',
     '../tasks/shared-files',
     'a task that is done can run again although it has committed operations',

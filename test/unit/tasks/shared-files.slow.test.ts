@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { AnyTasks } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { RELEASE_0_3, TODAY } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_3, RELEASE_0_6, TODAY } from '../../simulation/tasks/releases.ts'
 import { Browser, link } from '../files/stage.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 
@@ -82,10 +82,10 @@ test('a file is kept if a task starts using it just as maintenance is about to d
 })
 
 /** Two linked pages. The other browser stores nothing until `unblock` is called. */
-async function slowCopies() {
-  await tabs.dispatch()
+async function slowCopies(dispatcher = TODAY, other = TODAY) {
+  await tabs.dispatch({}, 10_000, false, dispatcher)
   const there = new Browser(tabs, 'b2')
-  const [here, far] = [await tabs.page(), await tabs.page({}, there)]
+  const [here, far] = [await tabs.page(), await tabs.page({}, there, other)]
   link([here.tab, tabs.browser], [far.tab, there])
   let unblock = (): void => {}
   const unblocked = new Promise<void>((resolve) => {
@@ -107,6 +107,24 @@ test('a task starts in its own browser before its file is copied, and add waits 
   expect([work.mock.calls.length, added.mock.calls.length]).toEqual([1, 0])
   unblock()
   expect(await tabs.until((await tabs.until(adding)).report())).toMatchObject({ state: 'running', copies: 2 })
+})
+
+test.each([
+  ['before its copy', TODAY, TODAY],
+  ['after its copy for a dispatcher of 0.6', RELEASE_0_6, TODAY],
+  ['after its copy for a worker of 0.6', TODAY, RELEASE_0_6],
+])('a task that only another browser can run is written %s', async (when, dispatcher, worker) => {
+  const { here, far, unblock } = await slowCopies(dispatcher, worker)
+  await tabs.until(far.queue.worker({ read }))
+  await tabs.pass(1000)
+  const added = vi.fn()
+  const adding = here.queue.add('read', photo())
+  void adding.then(added)
+  await tabs.pass(3000)
+  const hasRecord = (await tabs.fileNodes(here)).some((name) => !name.endsWith('.new'))
+  expect([hasRecord, added.mock.calls.length]).toEqual([when === 'before its copy', 0])
+  unblock()
+  expect(await tabs.until((await tabs.until(adding)).result())).toBe('pixels')
 })
 
 test('add needs no copy of a task that is done, and a task with an id or a signal waits for its copy', async () => {
@@ -164,9 +182,9 @@ test('a task goes to the worker whose browser has its file', async () => {
     // More free slots would otherwise win.
     await tabs.until(queue.worker({ work: () => ranAt.push(browser.name) }, { slots: browser.name === 'b2' ? 8 : 1 }))
   }
-  await tabs.until(
-    (await tabs.until(here.queue.addAll([1, 2, 3].map(() => ({ name: 'work', input: photo() }))))).result(),
-  )
+  // With their ids, the tasks are copied before they are written.
+  const items = ['a', 'b', 'c'].map((id) => ({ name: 'work', input: photo(), options: { id } }))
+  await tabs.until((await tabs.until(here.queue.addAll(items))).result())
   expect(ranAt.sort()).toEqual(['b2', 'b3', 'b4'])
   expect(others.map(({ store }) => store.files.size)).toEqual([1, 1, 1])
 })
