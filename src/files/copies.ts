@@ -10,6 +10,7 @@ import type { CopyPurpose } from './api.ts'
 import type { FileLinks } from './file-links.ts'
 import { type Holder, listHolders } from './holders.ts'
 import type { FileKey } from './messages.ts'
+import { pieceCount } from './pieces.ts'
 
 /**
  * The replication factor: maintenance copies a file again if fewer browsers than this store it.
@@ -124,7 +125,8 @@ export async function copyElsewhere(file: FileKey, has: readonly string[], parts
     const { browser } = holder
     asked.add(browser)
     const link = await links.reach(holder, signal, within)
-    const mayMove = fetcher !== undefined && fetcher.browser === undefined && !holder.lasting
+    // A single piece has already left when a fetcher asks for it.
+    const mayMove = fetcher && fetcher.browser === undefined && !holder.lasting && pieceCount(file.size) > 1
     const stop = mayMove ? AbortSignal.any([signal, fetcher.found.signal]) : signal
     try {
       if (link === null) throw new KeeperError('ConnectionLoss')

@@ -25,7 +25,7 @@ export interface TransferParts {
   readonly reserve?: number
   /** Called with the number of bytes that are stored. */
   readonly onProgress: (bytes: number) => void
-  /** Called when no browser that has the file has been reachable for two seconds. */
+  /** Called when no browser with the file has been reachable for two seconds, or a copy is refused. */
   readonly onWaiting: () => void
 }
 
@@ -272,6 +272,8 @@ export class Transfer {
       this.#failed.add(link)
       if (!hasCode(error, 'NoNode')) return REST
       this.#haveFile.delete(link)
+      // The browser that asked for this copy has withdrawn it.
+      if (this.#parts.purpose === 'copy' && this.#parts.sources().length === 1) this.#parts.onWaiting()
       return REST_WITHOUT_FILE
     }
   }

@@ -238,6 +238,14 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     '',
   ),
   broken(
+    'withdrawn-copy-lingers',
+    'exchange',
+    'a withdrawn copy keeps its request and its lock for seconds',
+    'transfer',
+    'this.#parts.sources().length === 1',
+    'false',
+  ),
+  broken(
     'half-a-file-is-found',
     'store',
     'a file is taken for whole that has another end',

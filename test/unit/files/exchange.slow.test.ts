@@ -200,6 +200,22 @@ it('a transfer that is cancelled in the middle stops on all sides and leaves not
   expect(browsers[1].store.files.size).toBe(0)
 })
 
+it('a browser gives up a spare copy as soon as that is withdrawn', async () => {
+  const ref = await add(pages[0], 30 * PIECE)
+  const { store } = browsers[1]
+  const { draft } = store
+  const write = () => new Promise<void>((resolve) => void pages[1].clock.after(500, resolve))
+  store.draft = async (id, size) => ({ ...(await draft(id, size)), write })
+  connect(0, 1)
+  const copying = pages[0].host.copy(ref, { purpose: 'spare input' })
+  await tabs.pass(300)
+  expect(store.files.size).toBe(1)
+  await tabs.until(pages[0].client.delete(OWNER))
+  expect(await tabs.until(copying)).toBeNull()
+  await tabs.pass(1200)
+  expect(store.files.size).toBe(0)
+})
+
 it('nothing is copied when a holder reloads, and a new copy is made when a holder is permanently gone', async () => {
   let moved = 0
   const count = (frame: Uint8Array): Uint8Array => {
