@@ -198,8 +198,7 @@ export class FrameSender {
   constructor(channel: ByteChannel, uplink: Uplink) {
     this.#channel = channel
     this.#uplink = uplink
-    // A port would take larger frames, but those are too coarse for the windows and the pacing.
-    this.#out = new FrameQueue(Math.min(channel.frameBytesMax, LIMITS.frameBytesMax))
+    this.#out = new FrameQueue(channel.frameBytesMax)
     uplink.senders.add(this)
   }
 
@@ -269,7 +268,7 @@ export class FrameSender {
       this.#current = this.#answers.splice(Math.max(0, this.#answers.findIndex(isWanted)), 1)[0] as Answer
       this.#out.push(this.#current.bytes)
     }
-    const frame = this.#out.next() as Uint8Array
+    const frame = this.#out.next(this.#window.frameBytes(this.base)) as Uint8Array
     const { length } = frame
     this.#hasSmall &&= this.#out.bytes > 0
     this.#sent += length
