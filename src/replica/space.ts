@@ -10,6 +10,12 @@ import type { Peer } from '../zab/peer.ts'
 
 /** The bytes that the deletion of one znode adds to a log. */
 const DELETION_BYTES = 150
+/** The bytes that a task's lease, start and completion add to a log. */
+const COMPLETION_BYTES = 1000
+/** A task's record has at least this many bytes, which bounds the number of tasks in a tree. */
+const RECORD_BYTES_MIN = 200
+/** The bytes that opening the logs and the snapshot of an emptied tree need together. */
+const OPENING_BYTES = 1_500_000
 /** With this many free bytes for each log, nothing is refused. It exceeds what can be in flight. */
 const AMPLE_BYTES = 32_000_000
 /** The space is not measured before so many bytes are written, so taking a lock costs nothing. */
@@ -23,8 +29,8 @@ const OUTDATED_BYTES = 1_000_000
 const WRITERS_MAX = 3
 /** How often a full disk is measured while nothing is written, in milliseconds. */
 const IDLE_MS = 4000
-/** The part of the reserve that neutral writes may use, in bytes. */
-const NEUTRAL_BYTES = 1_000_000
+/** With fewer free bytes, a replica does not expect the entries that it has missed to fit. */
+const FULL_BYTES = 3_000_000
 /** With fewer free bytes, a replica without a vote takes no more writes from other devices. */
 const EXHAUSTED_BYTES = 1_000_000
 /** An admitted write that fails never reaches the log, so each tick scales its bytes by this. */
@@ -42,7 +48,9 @@ export interface SpaceParts {
 
 /**
  * Tracks the free space beside a replica's log, and keeps a *reserve* of it unused. Opening the
- * log, deleting data and the snapshot that then frees the space all need to write first.
+ * log, finishing tasks, deleting data and the snapshot that then frees the space all need to write
+ * first. Writes that add no data may use the reserve down to its *floor*, which opening and
+ * deleting need.
  */
 export class Space {
   /** The free bytes that files and growing writes must leave. */
@@ -53,6 +61,7 @@ export class Space {
   measured: number = Number.POSITIVE_INFINITY
   /** True while requests must wait for a measurement, because a burst could take the reserve. */
   isUnknown = false
+  #floor = OPENING_BYTES
   readonly #parts: SpaceParts
   #measuredAt = Number.NEGATIVE_INFINITY
   #isMeasuring = false
@@ -85,9 +94,8 @@ export class Space {
     return this.free < EXHAUSTED_BYTES
   }
 
-  /** True if even neutral writes are refused. */
   get isFull(): boolean {
-    return this.free < RESERVE_BYTES - NEUTRAL_BYTES
+    return this.free < FULL_BYTES
   }
 
   get #unmeasured(): number {
@@ -105,7 +113,7 @@ export class Space {
         const kind = growth()
         // A full device must be able to return its tasks, or the other devices would wait for it.
         const isExempt = kind === 'deleting' || (kind === 'releasing' && hasOtherDevice(this.#parts.peer))
-        if (kind === 'growing' || (!isExempt && spare < -NEUTRAL_BYTES)) {
+        if (kind === 'growing' || (!isExempt && spare < this.#floor - this.reserve)) {
           if (!this.#hasRefused) this.#parts.onFull()
           this.#hasRefused = true
           this.measureIfOlder(MEASURE_MS)
@@ -157,8 +165,13 @@ export class Space {
     const stored = this.#stored
     this.#isMeasuring = true
     this.logs = 1 + siblingsOf(peer).length
-    this.reserve = RESERVE_BYTES + this.logs * tree.znodes * DELETION_BYTES
-    const wanted = this.reserve + this.logs * (AMPLE_BYTES + bytesOfCopy(tree))
+    const deleting = this.logs * tree.znodes * DELETION_BYTES
+    // Any znode with enough data may be a task that has yet to run.
+    const tasks = Math.min(tree.znodes, Math.ceil(tree.dataBytes / RECORD_BYTES_MIN))
+    this.#floor = OPENING_BYTES + deleting
+    this.reserve = RESERVE_BYTES + deleting + this.logs * tasks * COMPLETION_BYTES
+    // A snapshot may use the reserve.
+    const wanted = Math.max(this.reserve, this.logs * bytesOfCopy(tree)) + this.logs * AMPLE_BYTES
     void log.freeSpace(wanted).then((free) => {
       this.measured = free < wanted ? free : Number.POSITIVE_INFINITY
       this.#counted = stored
@@ -166,7 +179,7 @@ export class Space {
       this.#measuredAt = now()
       this.#isMeasuring = false
       this.isUnknown = false
-      if (free > 2 * this.reserve) this.#hasRefused = false
+      if (free >= Math.min(wanted, 2 * this.reserve)) this.#hasRefused = false
       onMeasured()
     })
     return false

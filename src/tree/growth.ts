@@ -6,8 +6,8 @@ import type { ZnodeTree } from './tree.ts'
 
 /**
  * A `neutral` write adds no lasting data: it creates ephemeral or empty nodes, or replaces data by
- * about as much. A page needs such writes to start its workers and to take locks. A `releasing`
- * write deletes nodes and adds little, as when a worker returns a task and records why.
+ * about as much. A page needs such writes to start its workers, to take locks, and for leases and
+ * checkpoints. A `releasing` write also deletes nodes, as when a worker ends an attempt.
  */
 export type Growth = 'deleting' | 'releasing' | 'neutral' | 'growing'
 
@@ -15,10 +15,8 @@ export type Growth = 'deleting' | 'releasing' | 'neutral' | 'growing'
 export type Admit = (bytes: number, growth: () => Growth) => boolean
 
 /** The bytes that a neutral write may add to a node, and that its ephemeral nodes may have. */
-const NEUTRAL_BYTES = 64
+const NEUTRAL_BYTES = 512
 const EPHEMERAL_BYTES = 4096
-/** The bytes that a write may add to a node after it has deleted another. */
-const RELEASING_BYTES = 512
 
 export function growthOf(request: Request, tree: ZnodeTree): Growth {
   const ops: readonly (Request | MultiOp)[] = request.kind === 'multi' ? request.ops : [request]
@@ -29,7 +27,7 @@ export function growthOf(request: Request, tree: ZnodeTree): Growth {
     if (!('data' in op)) continue
     const bytes = op.data?.length ?? 0
     const node = tree.get(op.path)
-    let most = node === undefined ? 0 : (node.data?.length ?? 0) + (addedNodes < 0 ? RELEASING_BYTES : NEUTRAL_BYTES)
+    let most = node === undefined ? 0 : (node.data?.length ?? 0) + NEUTRAL_BYTES
     if ('flags' in op) {
       addedNodes++
       if (op.flags === CREATE_FLAGS.ephemeral || op.flags === CREATE_FLAGS.ephemeralSequential) most = EPHEMERAL_BYTES

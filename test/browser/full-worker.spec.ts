@@ -3,7 +3,7 @@ import { open } from './in-page.ts'
 import { SECRET } from './secret.ts'
 import { test } from './servers.ts'
 
-// With 2.5 MB free, a replica refuses even most writes that add no data.
+// With 2.5 MB free, a replica refuses every write that adds data.
 test('a device whose disk fills during a task returns it, and works again when it has room', async ({
   browsers,
   servers,

@@ -10,7 +10,7 @@ const EVERY_MIN = 100
 const EVERY_MAX: number = 366 * 24 * 3600 * 1000
 /** With `missed: 'skip'`, a task that would be more than this many milliseconds late is skipped. */
 const LATE_MAX = 60_000
-/** A time that is fewer milliseconds ago than this has been reached by the clock, not jumped over. */
+/** Up to so many milliseconds after a time, the clock has reached it rather than jumped past it. */
 const ON_TIME_MS = 2000
 /** The maximum number of tasks that one transaction adds. */
 const TASKS_MAX = 32

@@ -20,7 +20,8 @@ export class Quota {
   readonly files = memoryStore()
   measurements = 0
   readonly #time: VirtualTime
-  readonly #disks = new Set<MemoryDisk>()
+  /** For each disk, how many of its entries were added up, the last of them, and their bytes. */
+  readonly #disks = new Map<MemoryDisk, { count: number; last?: Entry | undefined; bytes: number }>()
 
   constructor(time: VirtualTime, bytes: number) {
     this.#time = time
@@ -29,10 +30,19 @@ export class Quota {
 
   get free(): number {
     const files = ofChunks([...this.files.files.values()].map(({ bytes }) => bytes))
-    return [...this.#disks].reduce(
-      (free, disk) => free - ofChunks(disk.snapshot) - ofEntries(disk.entries),
+    return [...this.#disks.keys()].reduce(
+      (free, disk) => free - ofChunks(disk.snapshot) - this.#logBytes(disk),
       this.bytes - files,
     )
+  }
+
+  #logBytes(disk: MemoryDisk): number {
+    const { entries } = disk
+    const known = this.#disks.get(disk)
+    const before = known !== undefined && entries[known.count - 1] === known.last ? known : { count: 0, bytes: 0 }
+    const bytes = before.bytes + ofEntries(entries.slice(before.count))
+    this.#disks.set(disk, { count: entries.length, last: entries.at(-1), bytes })
+    return bytes
   }
 
   /** Answers late and too low, as a browser's measurement may. */
@@ -43,7 +53,7 @@ export class Quota {
   }
 
   readonly openLog = (disk: MemoryDisk): MemoryTxnLog => {
-    this.#disks.add(disk)
+    this.#disks.set(disk, { count: 0, bytes: 0 })
     const log = new MemoryTxnLog(disk)
     const write = log.write.bind(log)
     const saveSnapshot = log.saveSnapshot.bind(log)

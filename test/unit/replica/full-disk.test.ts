@@ -45,6 +45,36 @@ test('a full disk refuses growing writes without a trace in the log, and allows 
   expect(await fill(client)).toEqual(paths)
 })
 
+test('an application that has left 2.5 MB free takes locks and saves small changes indefinitely', async () => {
+  const { time, tab, quota } = await stage()
+  const client = tab.client()
+  await during(time, client.create('/checkpoint'))
+  quota.bytes -= quota.free - 2.5e6
+  for (let n = 0; n < 40; n++) {
+    const paths = Array.from({ length: 50 }, (_, at) => `/lock-${at}`)
+    await during(time, Promise.all(paths.map((path) => client.create(path, 'x'.repeat(2000), { mode: 'ephemeral' }))))
+    await during(time, Promise.all(paths.map((path) => client.delete(path))))
+    await during(time, client.setData('/checkpoint', new Uint8Array(200 * (n % 2))))
+    await time.advance(1000)
+  }
+  expect(await during(time, codeOf(client.create('/more', 'data')))).toBe('QuotaExceeded')
+})
+
+test('writes that add no data leave what opening and deleting need', async () => {
+  const { time, tab, quota, fill } = await stage()
+  let client = tab.client()
+  const paths = await fill(client)
+  while ((await during(time, codeOf(client.setData('/0', DATA.subarray(0, 50_000))))) === 'ok') await time.advance(100)
+  expect(quota.free).toBeLessThan(2.5e6)
+  await during(time, client.close())
+  await during(time, tab.replica.close())
+  tab.reopen()
+  client = tab.client()
+  await during(time, Promise.all(paths.map((path) => client.delete(path))))
+  await time.advance(15_000)
+  expect(await fill(client)).toEqual(paths)
+})
+
 test('an application that only takes a lock causes no measurement', async () => {
   const { time, tab, quota } = await stage()
   await during(time, tab.client().create('/lock', 'me', { mode: 'ephemeral' }))

@@ -4,7 +4,7 @@ import type { Keeper } from '../../../../src/index.ts'
 let keeper: Keeper
 const notices: string[] = []
 
-const text = (): string => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(22_000))))
+const text = (bytes = 22_000): string => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(bytes))))
 
 export async function open(server?: string): Promise<void> {
   const shared = server === undefined ? {} : { signaling: [server], secret: 'a secret for a full disk' }
@@ -23,7 +23,7 @@ export async function describe(): Promise<string> {
 }
 
 export async function work(): Promise<void> {
-  await keeper.queue('work').worker({ text }, { slots: 8 })
+  await keeper.queue('work').worker({ text: () => text() }, { slots: 8 })
 }
 
 /**
@@ -63,6 +63,40 @@ export async function remove(): Promise<number> {
   await job?.delete()
   await keeper.queue('files').delete()
   return done
+}
+
+/** Adds changes of 2 kB until they are refused, or there are `most`. Returns their number. */
+export async function addChanges(most: number): Promise<number> {
+  const outbox = keeper.queue('outbox')
+  await outbox.configure({ keep: 0 })
+  let added = 0
+  try {
+    for (; added < most; added += 40) {
+      await outbox.addAll(Array.from({ length: 40 }, () => ({ name: 'send', input: text(1500) })))
+    }
+  } catch (error) {
+    if ((error as { code: string }).code !== 'QuotaExceeded') throw error
+  }
+  return added
+}
+
+/** Takes so many bytes of the quota, as an application's own cache does. */
+export async function cache(bytes: number): Promise<void> {
+  await (await caches.open('maps')).put('/tiles', new Response(new Uint8Array(bytes)))
+}
+
+const sent = new Set<string>()
+
+export async function send(): Promise<void> {
+  await keeper.queue('outbox').worker({ send: (_, { id }) => void sent.add(id) }, { slots: 50 })
+}
+
+export const sentSoFar = (): number => sent.size
+
+export const drained = (): Promise<void> => keeper.queue('outbox').drained({ signal: AbortSignal.timeout(60_000) })
+
+export async function takeLocks(count: number): Promise<void> {
+  for (let n = 0; n < count; n++) await keeper.locks.request('lock', () => undefined)
 }
 
 export const write = (): Promise<boolean> =>

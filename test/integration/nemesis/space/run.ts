@@ -1,5 +1,6 @@
 // A job and files fill a real Chromium's quota, and the browser is killed. A page must then open,
 // find every acknowledged result, delete the job, get the space back within a minute, and write.
+// In the scenes `drain-…`, tasks or the application's cache fill the quota, and all tasks must run.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AWAKE, type Page, Puppets } from '../../../browser/puppets.ts'
@@ -16,12 +17,22 @@ interface Scene {
   readonly hasServer?: boolean
 }
 
-const SCENES: Readonly<Record<string, Scene>> = {
+interface DrainScene {
+  readonly tabs: number
+  readonly quota: number
+  /** If set, 40 tasks wait, and the application's cache leaves only so many bytes free. */
+  readonly leftByCache?: number
+}
+
+const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
   one: { tabs: [1, 1], quota: 25e6, items: 1000 },
   three: { tabs: [3, 3], quota: 40e6, items: 600 },
   closed: { tabs: [3, 1], quota: 40e6, items: 600 },
   '0.5': { tabs: [1, 1], quota: 60e6, items: 1500, isFilledBy05: true },
   server: { tabs: [1, 1], quota: 25e6, items: 400, hasServer: true },
+  'drain-one': { tabs: 1, quota: 20e6 },
+  'drain-three': { tabs: 3, quota: 27e6 },
+  'drain-cache': { tabs: 1, quota: 20e6, leftByCache: 2.5e6 },
 }
 /** What may remain after the deletion, in bytes. */
 const REMAINDER = 8e6
@@ -37,22 +48,56 @@ const usage = (page: Page): Promise<number> =>
   page.evaluate(async () => (await navigator.storage.estimate()).usage ?? 0)
 const show = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 
-async function play(browser: Puppets, scene: Scene, server: ReturnType<typeof HOSTS.leveldb> | null): Promise<string> {
-  const start = async (count: number, isOld = false): Promise<[Page, ...Page[]]> => {
-    await browser.start()
-    const pages: Page[] = []
-    while (pages.length < count) pages.push((await browser.open()).page)
-    const [first] = pages as [Page]
-    if (isOld) await first.goto(browser.origin + pageOf('0.5'))
-    await first.waitForFunction('"tabkeeper" in window', { polling: 50 })
-    const session = await first.createCDPSession()
-    await session.send('Storage.overrideQuotaForOrigin', { origin: browser.origin, quotaSize: scene.quota })
-    await Promise.all(pages.map((page) => call(page, 'open', server?.url)))
-    await Promise.all(pages.map((page) => call(page, 'work')))
-    return pages as [Page]
+type Server = ReturnType<typeof HOSTS.leveldb> | null
+
+/** Starts the browser with this quota, and opens the keeper in so many tabs. */
+async function openTabs(browser: Puppets, quota: number, count: number, server: Server, isOld = false) {
+  await browser.start()
+  const pages: Page[] = []
+  while (pages.length < count) pages.push((await browser.open()).page)
+  const [first] = pages as [Page]
+  if (isOld) await first.goto(browser.origin + pageOf('0.5'))
+  await first.waitForFunction('"tabkeeper" in window', { polling: 50 })
+  const session = await first.createCDPSession()
+  await session.send('Storage.overrideQuotaForOrigin', { origin: browser.origin, quotaSize: quota })
+  await Promise.all(pages.map((page) => call(page, 'open', server?.url)))
+  return pages as [Page, ...Page[]]
+}
+
+async function demandHealthy(pages: readonly Page[]): Promise<void> {
+  for (const page of pages) assert.doesNotMatch(String(await call(page, 'told')), /StorageFailed|WorkerFailed/)
+}
+
+async function drain(browser: Puppets, { tabs, quota, leftByCache }: DrainScene): Promise<string> {
+  const [first] = await openTabs(browser, quota, tabs, null)
+  const added = await call(first, 'addChanges', leftByCache === undefined ? 100_000 : 40)
+  // The journals are emptied two seconds after the last write.
+  await sleep(2500)
+  if (leftByCache !== undefined) await call(first, 'cache', quota - (await usage(first)) - leftByCache)
+  const full = await usage(first)
+  assert.ok(full > quota / 3, `only ${show(full)} are stored`)
+  await browser.kill()
+
+  const pages = await openTabs(browser, quota, tabs, null)
+  const [page] = pages
+  if (leftByCache !== undefined) await call(page, 'takeLocks', 600)
+  await call(page, 'send')
+  for (let sent = 0, stalls = 0; sent < added; await sleep(500)) {
+    const now = await call(page, 'sentSoFar')
+    stalls = now > sent ? 0 : stalls + 1
+    sent = now
+    assert.ok(stalls < 60, `${sent} of ${added} changes are sent, in ${show(await usage(page))}`)
   }
-  const demandHealthy = async (pages: readonly Page[]): Promise<void> => {
-    for (const page of pages) assert.doesNotMatch(String(await call(page, 'told')), /StorageFailed|WorkerFailed/)
+  await call(page, 'drained')
+  await demandHealthy(pages)
+  return `${added} changes in ${show(full)} are sent; ${show(await usage(page))} then`
+}
+
+async function play(browser: Puppets, scene: Scene, server: Server): Promise<string> {
+  const start = async (count: number, isOld = false): Promise<[Page, ...Page[]]> => {
+    const pages = await openTabs(browser, scene.quota, count, server, isOld)
+    await Promise.all(pages.map((page) => call(page, 'work')))
+    return pages
   }
   const before = await start(scene.tabs[0], scene.isFilledBy05)
   const acknowledged = await call(before[0], 'run', scene.items)
@@ -93,12 +138,12 @@ export async function runSpace(names: readonly string[] = Object.keys(SCENES)): 
   const site = await serve()
   let failed = 0
   for (const name of names) {
-    const scene = SCENES[name] as Scene
+    const scene = SCENES[name] as Scene | DrainScene
     const browser = new Puppets(site.origin, AWAKE)
-    const server = scene.hasServer ? HOSTS.leveldb() : null
+    const server = 'hasServer' in scene ? HOSTS.leveldb() : null
     try {
       await server?.start('--first-start')
-      console.log(`${name} passed: ${await play(browser, scene, server)}`)
+      console.log(`${name} passed: ${await ('items' in scene ? play(browser, scene, server) : drain(browser, scene))}`)
     } catch (error) {
       console.log(`${name} FAILED: ${(error as Error).stack}`)
       failed++

@@ -1,0 +1,145 @@
+// A queue fills one browser's quota, or the application fills what a queue has left. After a
+// reload, a worker must complete every task, and the space must then return.
+import { hasCode } from '../../../src/base/errors.ts'
+import type { Client } from '../../../src/client/client.ts'
+import { Dispatcher } from '../../../src/task-dispatcher/dispatcher.ts'
+import { watchQueues } from '../../../src/task-dispatcher/watch-queues.ts'
+import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
+import type { TaskQueueContext } from '../../../src/tasks/extras.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
+import { during } from '../../unit/replica/virtual-time.ts'
+import { Random } from '../random.ts'
+import { FullBrowser, type SpaceReport } from './browser.ts'
+
+export interface DrainScene {
+  readonly tabs: 1 | 3
+  readonly quota: number
+  /** The length of each task's input. */
+  readonly inputBytes: number
+  /** If set, the queue has 40 tasks, and the application then leaves only so many bytes free. */
+  readonly leftByApplication?: number | undefined
+  readonly slots: number
+  /** Milliseconds for which completed tasks are kept. */
+  readonly keep: number
+  /** The number of ordered groups, or 0. */
+  readonly groups: number
+}
+
+export function drainScene(seed: number): DrainScene {
+  const random = new Random(seed, 'drain')
+  const inputBytes = random.pick([10, 500, 2000, 8000])
+  return {
+    tabs: seed % 2 === 0 ? 3 : 1,
+    // All tabs together store up to about 4,000 tasks.
+    quota: 5e6 + random.int(500, 4000) * (inputBytes + 1500),
+    inputBytes,
+    leftByApplication: seed % 3 === 0 ? random.int(2200, 4000) * 1000 : undefined,
+    slots: random.pick([1, 8, 50]),
+    keep: random.pick([0, 3_600_000]),
+    groups: random.pick([0, 20]),
+  }
+}
+
+export class DrainRun {
+  readonly #scene: DrainScene
+  readonly #random: Random
+  readonly #browser: FullBrowser
+
+  constructor(seed: number, scene: DrainScene = drainScene(seed)) {
+    this.#scene = scene
+    this.#random = new Random(seed, 'drain ids')
+    this.#browser = new FullBrowser(scene.tabs, scene.quota)
+  }
+
+  live(): Promise<SpaceReport> {
+    return this.#browser.report(this.#play())
+  }
+
+  async #play(): Promise<void> {
+    const browser = this.#browser
+    const { time, quota } = browser
+    const { leftByApplication, slots } = this.#scene
+    await browser.connect()
+    const added = await this.#fill(leftByApplication === undefined ? Number.POSITIVE_INFINITY : 40)
+    if (leftByApplication !== undefined) quota.bytes -= quota.free - leftByApplication
+    await browser.reload()
+
+    const [first, last] = [0, -1].map((at) => this.#context(browser.clients.at(at) as Client))
+    const problems: unknown[] = []
+    const dispatcher = new Dispatcher(watchQueues(first as TaskQueueContext), {
+      onProblem: (problem) => problems.push(problem),
+    })
+    await during(time, dispatcher.start())
+    const queue = await this.#openQueue(last as TaskQueueContext)
+    const sent = new Set<string>()
+    let runs = 0
+    const send = (_: unknown, { id }: TaskContext): void => {
+      sent.add(id)
+      runs++
+    }
+    const worker = await during(time, queue.worker({ send }, { slots }))
+    for (let before = -1; sent.size < added; ) {
+      if (sent.size === before) throw new Error(`only ${sent.size} of ${added} tasks have run`)
+      before = sent.size
+      await time.until(() => sent.size > before, 30_000).catch(() => undefined)
+    }
+    await during(time, queue.drained())
+    if (runs > added || problems.length > 0) throw new Error(`${added} tasks took ${runs} runs: ${problems}`)
+    browser.count('space-drained')
+
+    await during(time, worker.close())
+    const deleted = { isDone: false }
+    const deleting = queue.delete().finally(() => Object.assign(deleted, { isDone: true }))
+    await Promise.all([deleting, time.until(() => deleted.isDone, 60_000)])
+    await during(time, dispatcher.stop())
+    await time.advance(15_000)
+    if (leftByApplication === undefined) await during(time, queue.add('send', 'x'.repeat(8000)))
+  }
+
+  #context(client: Client): TaskQueueContext {
+    const { time } = this.#browser
+    return {
+      client,
+      clock: time,
+      wallTime: time.platform().wall,
+      random: (into) => into.set(into.map(() => this.#random.int(0, 255))),
+      extras: LOADED_EXTRAS,
+    }
+  }
+
+  /** Configures the queue, as an application does on every load. */
+  async #openQueue(context: TaskQueueContext): Promise<TaskQueue<AnyTasks>> {
+    const { keep, groups } = this.#scene
+    const queue = new TaskQueue<AnyTasks>(context, 'outbox')
+    await during(this.#browser.time, queue.configure({ keep, ...(groups > 0 ? { eachGroup: { ordered: true } } : {}) }))
+    return queue
+  }
+
+  /** Adds up to `most` tasks, until they are refused twice, and returns their number. */
+  async #fill(most: number): Promise<number> {
+    const { time, clients } = this.#browser
+    const { inputBytes, groups } = this.#scene
+    const queue = await this.#openQueue(this.#context(clients[0] as Client))
+    let added = 0
+    for (const length of [40, 4]) {
+      while (added < most) {
+        const tasks = Array.from({ length }, (_, at) => ({
+          name: 'send',
+          input: 'x'.repeat(inputBytes),
+          options: { retry: Number.POSITIVE_INFINITY, ...(groups > 0 ? { group: `${(added + at) % groups}` } : {}) },
+        }))
+        try {
+          await during(time, queue.addAll(tasks))
+        } catch (error) {
+          if (!hasCode(error, 'QuotaExceeded')) throw error
+          this.#browser.count('space-refused')
+          break
+        }
+        added += length
+      }
+      await time.advance(5000)
+    }
+    return added
+  }
+}
