@@ -84,7 +84,7 @@ const CI: Readonly<Record<string, Work>> = {
   'package-node': npm('test:package', 'node-device'),
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
-  'nemesis-jobs-space': space('--only', 'one,three'),
+  'nemesis-jobs-space': space('--only', 'one,three,drain-three,drain-cache'),
   'nemesis-webkit': nemesis(1, '--workload', 'jobs', '--engine', 'webkit'),
   'nemesis-pgbouncer': nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process'),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
