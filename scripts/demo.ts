@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { getCertificate } from '@vitejs/plugin-basic-ssl'
 import { build, type Plugin, type PreviewServer, preview } from 'vite'
+import { outboxMiddleware } from '../examples/outbox/server.ts'
 import { attachSignal } from '../src/node/signal/server.ts'
 
 const USAGE = `npm start [-- OPTION…]            serves the demo to browsers on this computer
@@ -86,6 +87,12 @@ const waitingPage: Plugin = {
   },
 }
 
+/** Serves the API of the outbox example, to which the demo links. */
+const outboxServer: Plugin = {
+  name: 'tabkeeper:outbox-server',
+  configurePreviewServer: ({ middlewares }) => void middlewares.use(outboxMiddleware()),
+}
+
 /** The address by which other devices in the network reach this computer. */
 const ownAddress = (): string | undefined =>
   Object.values(networkInterfaces())
@@ -96,7 +103,7 @@ async function serve({ https, host, port, open, headless }: ReturnType<typeof op
   const pem = https ? await getCertificate(join(top, 'node_modules/.cache/tabkeeper'), 'tabkeeper-demo') : null
   const server = await preview({
     root: top,
-    plugins: [waitingPage],
+    plugins: [waitingPage, outboxServer],
     preview: {
       host: host ?? (https ? '0.0.0.0' : '127.0.0.1'),
       open,
@@ -108,6 +115,9 @@ async function serve({ https, host, port, open, headless }: ReturnType<typeof op
   attachSignal(server.httpServer as Server, { path: '/signal', firstStart: true })
   return server
 }
+
+// Ctrl-C would skip the listeners for 'exit', which delete the uploads and end the site's build.
+process.once('SIGINT', () => process.exit(130))
 
 const chosen = options()
 if (chosen.help) {
