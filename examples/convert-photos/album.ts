@@ -1,5 +1,7 @@
 // Stores the album. Each selection of files is one job, and one node with the names of the files.
 import { JobIncompleteError, type Keeper, TaskError } from 'tabkeeper'
+import { formatOf } from '../common/images.ts'
+import type { Chosen } from '../common/picker.tsx'
 
 export const QUEUE = 'photos'
 export const ALBUM = '/album'
@@ -7,13 +9,23 @@ const YEAR = 365 * 86_400_000
 /** A selection must fit into one node. This is enough for about 15,000 files. */
 const SELECTION_BYTES_MAX = 900_000
 
+export interface Settings {
+  /** The longer side of a result at most, in pixels. With null, only WebP's own limit applies. */
+  readonly side: number | null
+  /** WebP's quality, from 0 to 100. */
+  readonly quality: number
+}
+
+export const DEFAULT_SETTINGS: Settings = { side: null, quality: 75 }
+
 export interface Selection {
   /** The id of the job, and the name of the node. */
   readonly id: string
   readonly addedAt: number
+  readonly settings?: Settings
   /** The job's inputs, in their order. */
   readonly photos: readonly Entry[]
-  /** The files that are not JPEGs. */
+  /** The files that are not images. */
   readonly skipped: readonly Entry[]
 }
 
@@ -29,15 +41,14 @@ export interface Converted {
 export async function addFiles(
   keeper: Keeper,
   album: readonly Selection[],
-  chosen: readonly { path: string; file: File }[],
+  chosen: readonly Chosen[],
+  settings: Settings,
 ): Promise<number> {
   const entries = chosen.map(({ path, file }): Entry => [path, file.size])
   const files = new Map(chosen.map(({ file }, at) => [String(entries[at]), file]))
   const fileOf = (entry: Entry) => files.get(String(entry))
-  const start = ({ id, photos }: Selection) =>
-    keeper
-      .queue(QUEUE)
-      .map('convert', photos.map(fileOf), { id, shared: { quality: 75 }, keepFor: YEAR, keepAwake: true })
+  const start = ({ id, photos, settings: shared = DEFAULT_SETTINGS }: Selection) =>
+    keeper.queue(QUEUE).map('convert', photos.map(fileOf), { id, shared, keepFor: YEAR, keepAwake: true })
 
   // With a known id, `map` adds only the inputs that are missing, such as after a reload.
   const jobs = await Promise.all(album.filter(({ photos }) => photos.length > 0 && photos.every(fileOf)).map(start))
@@ -45,7 +56,7 @@ export async function addFiles(
   const known = new Set(album.flatMap(({ photos, skipped }) => [...photos, ...skipped]).map(String))
   const fresh = entries.filter((entry) => !known.has(String(entry)))
   if (fresh.length > 0) {
-    const selection = await select(fresh, (entry) => fileOf(entry)?.type === 'image/jpeg')
+    const selection = await select(fresh, settings, (entry) => fileOf(entry)!)
     if (selection.photos.length > 0) jobs.push(await start(selection))
     await keeper.create(`${ALBUM}/${selection.id}`, JSON.stringify(selection), { parents: true, ifMissing: true })
   }
@@ -53,25 +64,41 @@ export async function addFiles(
   return fresh.length
 }
 
-/** The same files get the same id, so dropping a folder twice starts only one job. */
-async function select(entries: readonly Entry[], isPhoto: (entry: Entry) => boolean): Promise<Selection> {
-  const { compare } = new Intl.Collator('en', { numeric: true })
-  const sorted = entries.toSorted(([a], [b]) => compare(a, b))
-  const bytes = new TextEncoder().encode(JSON.stringify(sorted))
-  if (bytes.length > SELECTION_BYTES_MAX) throw new Error('These are too many files. Add them in several parts.')
-  const id = new DataView(await crypto.subtle.digest('SHA-256', bytes)).getBigUint64(0).toString(36)
-  return { id, addedAt: Date.now(), photos: sorted.filter(isPhoto), skipped: sorted.filter((one) => !isPhoto(one)) }
+/** A file that only claims to be a photo is included, so that the page names it as a failure. */
+async function isPhoto(file: File): Promise<boolean> {
+  if (file.type.startsWith('image/') && file.type !== 'image/svg+xml') return true
+  // The job names a file that cannot be read.
+  return formatOf(file).then(Boolean, () => true)
 }
 
-/** Yields the results in order. The library fetches only a few ahead of the caller. */
+/** The same files get the same id, so dropping a folder twice starts only one job. */
+async function select(
+  entries: readonly Entry[],
+  settings: Settings,
+  fileOf: (entry: Entry) => File,
+): Promise<Selection> {
+  const bytes = new TextEncoder().encode(JSON.stringify(entries))
+  if (bytes.length > SELECTION_BYTES_MAX) throw new Error('These are too many files. Add them in several parts.')
+  const id = new DataView(await crypto.subtle.digest('SHA-256', bytes)).getBigUint64(0).toString(36)
+  const photos: Entry[] = []
+  const skipped: Entry[] = []
+  for (const entry of entries) {
+    if (await isPhoto(fileOf(entry))) photos.push(entry)
+    else skipped.push(entry)
+  }
+  return { id, addedAt: Date.now(), settings, photos, skipped }
+}
+
+/** Yields the results, by default in order. The library fetches only a few ahead of the caller. */
 export async function* converted(
   keeper: Keeper,
   { id, photos }: Selection,
   signal: AbortSignal,
+  { ordered = true } = {},
 ): AsyncGenerator<Converted> {
   const job = await keeper.queue(QUEUE).job<Blob>(id)
   try {
-    for await (const { index, value } of job?.results({ ordered: true, signal }) ?? [])
+    for await (const { index, value } of job?.results({ ordered, signal }) ?? [])
       yield { index, path: photos[index]![0], image: value }
   } catch (error) {
     // These errors follow the last result, and the page already shows which photos are missing.

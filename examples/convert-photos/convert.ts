@@ -1,14 +1,25 @@
-// Runs in Web Workers, at members and at volunteers: MozJPEG and libwebp, compiled to wasm.
-import decode from '@jsquash/jpeg/decode.js'
+// Runs in Web Workers, at members and at volunteers. The browser decodes, and libwebp encodes.
 import encode from '@jsquash/webp/encode.js'
 import { serveTasks } from 'tabkeeper'
+import { decode } from '../common/images.ts'
+import { displayP3Profile, exceedsSrgb, pixelsOf } from './pixels.ts'
+import { withProfile } from './webp.ts'
+
+/** The longest side that a WebP can have, in pixels. */
+const SIDE_MAX = 16_383
 
 serveTasks({
   async convert(photo: File, { shared }): Promise<Blob> {
-    // The WebP has no EXIF data, so the decoder must apply the orientation to the pixels.
-    const pixels = await decode(await photo.arrayBuffer(), { preserveOrientation: true }).catch((cause) => {
-      throw new Error('cannot be read as a JPEG', { cause })
-    })
-    return new Blob([await encode(pixels, { quality: shared.quality })], { type: 'image/webp' })
+    const image = await decode(photo)
+    try {
+      const scale = Math.min(1, (shared.side ?? SIDE_MAX) / Math.max(image.width, image.height))
+      const scaled = (side: number) => Math.max(1, Math.round(side * scale))
+      const profile = exceedsSrgb(image) ? await displayP3Profile() : null
+      const pixels = pixelsOf(image, scaled(image.width), scaled(image.height), profile ? 'display-p3' : 'srgb')
+      const webp = await encode(pixels, { quality: shared.quality })
+      return new Blob([profile ? withProfile(webp, pixels, profile) : webp], { type: 'image/webp' })
+    } finally {
+      image.close()
+    }
   },
 })

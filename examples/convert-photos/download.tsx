@@ -2,9 +2,10 @@
 import { downloadZip } from 'client-zip'
 import { useState } from 'react'
 import type { Keeper } from 'tabkeeper'
-import { Action } from './action.tsx'
+import { Action } from '../common/action.tsx'
+import { saveAs } from '../common/save.ts'
+import { count } from '../common/status.ts'
 import { converted, retry, type Selection } from './album.ts'
-import { count } from './status.ts'
 
 declare const showSaveFilePicker: ((options: { suggestedName: string }) => Promise<FileSystemFileHandle>) | undefined
 
@@ -67,7 +68,7 @@ export function Download({ keeper, album }: { keeper: Keeper; album: readonly Se
 
 /** Returns a name that is not taken, even on a file system that ignores case. */
 function takeName(path: string, taken: Set<string>): string {
-  const stem = path.replace(/\.jpe?g$/i, '')
+  const stem = path.replace(/\.[a-z][a-z\d]{1,3}$/i, '')
   let name = `${stem}.webp`
   for (let n = 2; taken.has(name.toLowerCase()); n++) name = `${stem} (${n}).webp`
   taken.add(name.toLowerCase())
@@ -81,7 +82,5 @@ async function save(zip: () => Response): Promise<void> {
     const file = await handle.createWritable()
     return zip().body!.pipeTo(file)
   }
-  const href = URL.createObjectURL(await zip().blob())
-  Object.assign(document.createElement('a'), { href, download: FILE_NAME }).click()
-  setTimeout(() => URL.revokeObjectURL(href), 60_000)
+  saveAs(FILE_NAME, await zip().blob())
 }

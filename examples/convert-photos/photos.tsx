@@ -1,49 +1,54 @@
 // The page of a member: it converts photos, and shows the same album as the user's other devices.
 import { useCallback, useEffect, useState } from 'react'
 import { type JobProgress, type Keeper, TaskCancelledError } from 'tabkeeper'
-import { useJob, useValues, useWorker } from 'tabkeeper/react'
-import { Action } from './action.tsx'
-import { ALBUM, addFiles, clear, failures, QUEUE, retry, type Selection } from './album.ts'
-import { Devices, useDevices } from './devices.tsx'
+import { useJob, useValue, useValues, useWorker } from 'tabkeeper/react'
+import { Action } from '../common/action.tsx'
+import { Devices, useDevices } from '../common/devices.tsx'
+import { type Chosen, Picker } from '../common/picker.tsx'
+import { Progress } from '../common/progress.tsx'
+import { count, totalsOf } from '../common/status.ts'
+import { useTool } from '../common/tool.ts'
+import { ALBUM, addFiles, clear, DEFAULT_SETTINGS, failures, QUEUE, retry, type Selection } from './album.ts'
 import { Download } from './download.tsx'
-import { Picker } from './picker.tsx'
-import { Progress } from './progress.tsx'
-import { count, totalsOf } from './status.ts'
+import { type Savings, savingsText, useSavings } from './savings.ts'
+import { SettingsFields } from './settings.tsx'
 import { Thumbnails } from './thumbnails.tsx'
 
-export const startWorker = () => new Worker(new URL('./convert.ts', import.meta.url), { type: 'module' })
+interface JobState {
+  readonly progress: JobProgress | null
+  readonly savings: Savings
+}
 
-type OnProgress = (id: string, progress: JobProgress | null) => void
+type OnChange = (id: string, state: JobState) => void
 
-export function Photos({ keeper, signaling }: { keeper: Keeper; signaling: string }) {
-  const [isConverting, setConverting] = useState(true)
-  const worker = useWorker(isConverting ? QUEUE : null, startWorker, {
-    slots: 'cores',
-    renewAfter: 50,
-    keepAwake: true,
-  })
-  const devices = useDevices(keeper, isConverting && worker.error === null)
+export function Photos({ keeper }: { keeper: Keeper }) {
+  const { startWorker, slots } = useTool()
+  const [isWorking, setWorking] = useState(true)
+  const worker = useWorker(isWorking ? QUEUE : null, startWorker, { slots, renewAfter: 50, keepAwake: true })
+  const devices = useDevices(keeper, isWorking && worker.error === null)
   const hasOthers = devices.some(({ isOwn }) => !isOwn)
+  const [settings, setSettings, stored] = useValue('/settings', DEFAULT_SETTINGS)
 
   const { values, isPending, error } = useValues<Selection>(ALBUM)
   const album = values.flatMap(({ value }) => value ?? []).sort((a, b) => a.addedAt - b.addedAt)
-  const [jobs, setJobs] = useState<Record<string, JobProgress | null>>({})
-  const onProgress = useCallback<OnProgress>((id, progress) => setJobs((all) => ({ ...all, [id]: progress })), [])
+  const [jobs, setJobs] = useState<Record<string, JobState>>({})
+  const onChange = useCallback<OnChange>((id, state) => setJobs((all) => ({ ...all, [id]: state })), [])
   const total = album.reduce((sum, { id, photos }) => sum + (id in jobs ? photos.length : 0), 0)
   const totals = totalsOf(
-    album.flatMap(({ id }) => jobs[id] ?? []),
+    album.flatMap(({ id }) => jobs[id]?.progress ?? []),
     total,
   )
 
   const [adding, setAdding] = useState(0)
   const isAdding = adding > 0 || album.some(({ id }) => !(id in jobs))
-  async function add(chosen: { path: string; file: File }[]) {
+  async function add(chosen: readonly Chosen[]) {
     setAdding((n) => n + 1)
     try {
-      return await addFiles(keeper, album, chosen)
+      const known = chosen.length - (await addFiles(keeper, album, chosen, settings))
+      return known > 0 ? `The album already listed ${count(known, 'file')} of these.` : ''
     } catch (error) {
       // The user has cleared the album meanwhile.
-      if (error instanceof TaskCancelledError) return chosen.length
+      if (error instanceof TaskCancelledError) return ''
       throw error
     } finally {
       setAdding((n) => n - 1)
@@ -52,26 +57,23 @@ export function Photos({ keeper, signaling }: { keeper: Keeper; signaling: strin
   const confirmClear = async () =>
     confirm('Delete this album on all devices? Your original files are not changed.') && clear(keeper, album)
 
-  if (isPending && !error) return <p>Loading your album…</p>
+  if ((isPending || stored.isPending) && !error) return <p>Loading your album…</p>
   return (
     <div className="columns">
       <div className="stack">
         <section className="card" aria-label="Convert">
-          <Picker add={add} />
-          {total > 0 && <Progress totals={totals} here={{ isAdding, isConverting, hasOthers }} />}
+          <SettingsFields settings={settings} set={setSettings} />
+          <Picker legend="Drop photos or a folder here" label="Choose photos" accept="image/*" add={add} />
+          {total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers }} />}
+          <p id="savings">{savingsText(album.flatMap(({ id }) => jobs[id]?.savings ?? []))}</p>
           <div className="buttons">
             {totals.done > 0 && <Download keeper={keeper} album={album} />}
             {totals.failed > 0 && <Action run={() => retry(keeper)}>Retry failures</Action>}
             {album.length > 0 && <Action run={confirmClear}>Clear</Action>}
           </div>
-          <p role="alert">{(worker.error ?? error)?.message}</p>
+          <p role="alert">{(worker.error ?? error ?? stored.error)?.message}</p>
         </section>
-        <Devices keeper={keeper} signaling={signaling} devices={devices} totals={totals}>
-          <label>
-            <input type="checkbox" checked={isConverting} onChange={() => setConverting(!isConverting)} /> Convert on
-            this device
-          </label>
-        </Devices>
+        <Devices keeper={keeper} devices={devices} totals={totals} isWorking={isWorking} setWorking={setWorking} />
       </div>
       <section className="card" id="results">
         <h2>Album</h2>
@@ -81,7 +83,7 @@ export function Photos({ keeper, signaling }: { keeper: Keeper; signaling: strin
           </p>
         )}
         {album.map((selection) => (
-          <Selected key={selection.id} keeper={keeper} selection={selection} onProgress={onProgress} />
+          <Selected key={selection.id} keeper={keeper} selection={selection} onChange={onChange} />
         ))}
       </section>
     </div>
@@ -89,13 +91,14 @@ export function Photos({ keeper, signaling }: { keeper: Keeper; signaling: strin
 }
 
 /** Follows the job of one selection, and shows its problems and its photos. */
-function Selected({ keeper, selection, onProgress }: { keeper: Keeper; selection: Selection; onProgress: OnProgress }) {
+function Selected({ keeper, selection, onChange }: { keeper: Keeper; selection: Selection; onChange: OnChange }) {
   const { id, photos, skipped } = selection
   // By default, the hook would fetch all results and keep them in memory.
   const { progress, isPending, error } = useJob(QUEUE, id, { results: false })
+  const savings = useSavings(keeper, selection, progress)
   useEffect(() => {
-    if (!isPending) onProgress(id, progress)
-  }, [id, progress, isPending, onProgress])
+    if (!isPending) onChange(id, { progress, savings })
+  }, [id, progress, savings, isPending, onChange])
 
   const [failed, setFailed] = useState<readonly string[]>([])
   useEffect(() => {
@@ -116,7 +119,7 @@ function Selected({ keeper, selection, onProgress }: { keeper: Keeper; selection
           ? `Not all of the ${count(photos.length, 'photo')} that start with ${photos[0]![0]} are stored. Choose them again to continue.`
           : error?.message}
       </p>
-      <Names title={`${count(skipped.length, 'file')} skipped (not JPEG)`} lines={skipped.map(([path]) => path)} />
+      <Names title={`${count(skipped.length, 'file')} skipped (not an image)`} lines={skipped.map(([path]) => path)} />
       <Names title={`${count(failed.length, 'photo')} failed`} lines={failed} />
       <Thumbnails keeper={keeper} selection={selection} done={progress?.done ?? 0} />
     </>

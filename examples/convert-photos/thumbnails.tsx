@@ -87,6 +87,9 @@ async function shrink(image: Blob): Promise<string> {
   canvas.width = Math.ceil(bitmap.width * scale)
   canvas.height = Math.ceil(bitmap.height * scale)
   const context = canvas.getContext('2d')!
+  // A JPEG has no transparency, and would show black in its place.
+  context.fillStyle = 'white'
+  context.fillRect(0, 0, canvas.width, canvas.height)
   context.imageSmoothingQuality = 'high'
   context.drawImage(bitmap, 0, 0, canvas.width, canvas.height)
   bitmap.close()

@@ -20,7 +20,6 @@ async function drop(page: Page, folder: string): Promise<void> {
 test('the photo converter: a folder, a second device and a volunteer, a reload, and taking access away @slow', async ({
   applications,
   browsers,
-  complaints,
 }, info) => {
   const [laptop, phone, volunteer] = (await browsers(3)) as [Page, Page, Page]
   const folder = info.outputPath('album')
@@ -73,8 +72,6 @@ test('the photo converter: a folder, a second device and a volunteer, a reload, 
   await expect(laptop.getByText('Your converted photos appear here')).toBeVisible()
   await laptop.getByLabel('Choose photos').setInputFiles(await drawPhotos(laptop, 1))
   await expect(otherTab.getByRole('status')).toContainText('1 of 1 photos converted')
-  // The codec names the broken file in the console.
-  expect(complaints.splice(0).filter((one) => !one.includes('Not a JPEG file'))).toEqual([])
 })
 
 /** Returns a JPEG with a white corner, which shows how it is turned and mirrored. */
@@ -96,8 +93,8 @@ test('the photo converter takes more photos during a job, lets a device leave, a
   await laptop.goto(`${applications}/examples/convert-photos/`)
   const input = laptop.getByLabel('Choose photos')
   const status = laptop.getByRole('status')
-  await input.setInputFiles({ name: '<b>.heic', mimeType: 'image/heic', buffer: Buffer.from('other') })
-  await expect(laptop.locator('details')).toHaveText('1 file skipped (not JPEG)<b>.heic')
+  await input.setInputFiles({ name: '<b>.txt', mimeType: 'text/plain', buffer: Buffer.from('other') })
+  await expect(laptop.locator('details')).toHaveText('1 file skipped (not an image)<b>.txt')
   await input.setInputFiles(turned.slice(0, 1))
   await expect(status).toContainText(/1 of 1 .* download later/)
 

@@ -1,32 +1,36 @@
-// Shows how far the album is, and the time left.
+// Shows how far the work is, and the time left.
 import { useEffect, useEffectEvent, useState } from 'react'
 import { closingAdvice, type Sample, type Situation, type Totals, timeLeft } from './status.ts'
+import { useTool } from './tool.ts'
 
 /** The estimate uses about this many seconds, so that it follows devices that join or leave. */
 const SAMPLES = 60
 
 export function Progress({ totals, here }: { totals: Totals; here: Situation }) {
+  const { words } = useTool()
   const { total, open, done, failed } = totals
   return (
     <>
       <progress value={done + failed} max={total} aria-label="Progress" />
       <div role="status">
         <p className="numbers">
-          {done} of {total} photos converted{failed > 0 && `, ${failed} failed`}.
+          {done} of {total} {words.item}s {words.done}
+          {failed > 0 && `, ${failed} failed`}.
         </p>
         {open > 0 && <TimeLeft open={open} ended={done + failed} />}
-        <p className="hint">{closingAdvice(totals, here)}</p>
+        <p className="hint">{closingAdvice(totals, here, words)}</p>
       </div>
     </>
   )
 }
 
 function TimeLeft({ open, ended }: { open: number; ended: number }) {
+  const { words } = useTool()
   const [samples, setSamples] = useState<readonly Sample[]>([])
   const sample = useEffectEvent(() => setSamples([...samples.slice(-SAMPLES), { at: performance.now(), ended }]))
   useEffect(() => {
     const timer = setInterval(() => sample(), 1000)
     return () => clearInterval(timer)
   }, [])
-  return <p>{timeLeft(samples, open)}</p>
+  return <p>{timeLeft(samples, open, words.item)}</p>
 }

@@ -1,11 +1,11 @@
 // Lists, adds and removes the user's devices, which are members, and volunteers, who are guests.
-import { type ReactNode, useEffect, useState } from 'react'
-import type { GuestInfo, GuestResult, Keeper } from 'tabkeeper'
+import { useEffect, useState } from 'react'
+import type { GuestInfo, Keeper } from 'tabkeeper'
 import { useMembers, useMembership, useServeGuests } from 'tabkeeper/react'
 import { Action } from './action.tsx'
-import { QUEUE } from './album.ts'
 import { Link, linkWarning, type Offer } from './link.tsx'
 import { count, type Totals } from './status.ts'
+import { useTool } from './tool.ts'
 
 const page = location.origin + location.pathname
 const DAY = 86_400_000
@@ -16,35 +16,32 @@ interface Device {
   /** The browser's id, by which a job reports its share. */
   readonly id: string
   readonly name: string
-  readonly isConverting: boolean
+  readonly isWorking: boolean
   readonly isOwn?: boolean
 }
 
 /** Announces this page, and returns an entry for each open page of the user's devices. */
-export function useDevices(keeper: Keeper, isConverting: boolean): Device[] {
+export function useDevices(keeper: Keeper, isWorking: boolean): Device[] {
   const [id, setId] = useState<string>()
   useEffect(() => {
     keeper.inspect().then(({ browser }) => setId(browser), console.warn)
   }, [keeper])
   const group = id === undefined ? null : 'devices'
-  useMembership(group, { id, name: deviceName, isConverting })
+  useMembership(group, { id, name: deviceName, isWorking })
   return useMembers<Device>(group).members.flatMap(({ data }) => (data ? { ...data, isOwn: data.id === id } : []))
 }
 
-/** A volunteer can send anything. */
-const check = ({ result }: GuestResult) => result instanceof Blob && result.type === 'image/webp'
-
-/** Returns a row for each device that is connected or has converted photos. */
-function rowsOf(devices: readonly Device[], guests: readonly GuestInfo[], { by, open }: Totals) {
+/** Returns a row for each device that is connected or has done work. */
+function rowsOf(devices: readonly Device[], guests: readonly GuestInfo[], { by, open }: Totals, doing: string) {
   const rows = new Map<string, { id: string; name: string; state: string; done: number }>()
   function add(id: string, name: string, state: string) {
     if (!rows.has(id)) rows.set(id, { id, name, state, done: 0 })
     return rows.get(id)!
   }
-  const active = open > 0 ? 'converting' : 'ready'
-  for (const { id, name, isOwn, isConverting } of devices.toSorted((a, b) => Number(b.isOwn) - Number(a.isOwn))) {
+  const active = open > 0 ? doing : 'ready'
+  for (const { id, name, isOwn, isWorking } of devices.toSorted((a, b) => Number(b.isOwn) - Number(a.isOwn))) {
     const row = add(id, isOwn ? `${name} (this device)` : name, 'paused')
-    if (isConverting) row.state = active
+    if (isWorking) row.state = active
   }
   const nameOf = (device: string | null, isGuest: boolean) => `${device ?? 'Device'}${isGuest ? ' (volunteer)' : ''}`
   for (const { id, device, ended } of guests) if (!ended) add(id, nameOf(device, true), active)
@@ -54,21 +51,23 @@ function rowsOf(devices: readonly Device[], guests: readonly GuestInfo[], { by, 
 
 interface Props {
   readonly keeper: Keeper
-  readonly signaling: string
   readonly devices: readonly Device[]
   readonly totals: Totals
-  readonly children: ReactNode
+  readonly isWorking: boolean
+  readonly setWorking: (isWorking: boolean) => void
 }
 
-export function Devices({ keeper, signaling, devices, totals, children }: Props) {
-  const { links, guests, error } = useServeGuests(QUEUE, { check })
+export function Devices({ keeper, devices, totals, isWorking, setWorking }: Props) {
+  const { name: queue, signaling, task, check, words } = useTool()
+  const { links, guests, error } = useServeGuests(queue, { check })
   const [offer, setOffer] = useState<Offer>()
   const show = async (link: string, text: string) => setOffer({ link, text, warning: await linkWarning(signaling) })
-  const addDevice = async () => show(await keeper.invitation({ page }), 'This link gives access to all your photos')
+  const addDevice = async () =>
+    show(await keeper.invitation({ page }), `This link gives access to all your ${words.files}`)
   const addVolunteer = async () => {
-    const terms = { queue: QUEUE, tasks: ['convert'], expires: DAY, page: `${page}?volunteer` }
+    const terms = { queue, tasks: [task], expires: DAY, page: `${page}?volunteer` }
     const link = await keeper.invitation({ role: 'guest', ...terms })
-    await show(link, 'This link lets a volunteer see and convert photos for a day')
+    await show(link, `This link lets a volunteer see and ${words.verb} ${words.files} for a day`)
   }
   // All members know the secret, so only a new secret removes one.
   const removeDevices = async () =>
@@ -79,14 +78,16 @@ export function Devices({ keeper, signaling, devices, totals, children }: Props)
     <section className="card">
       <h2>Devices</h2>
       <ul aria-label="Devices" className="devices">
-        {rowsOf(devices, guests, totals).map(({ id, name, state, done }) => (
+        {rowsOf(devices, guests, totals, words.doing).map(({ id, name, state, done }) => (
           <li key={id}>
-            <b>{name}</b> <span data-state={state}>{state}</span> <span>{count(done, 'photo')}</span>
+            <b>{name}</b> <span data-state={state}>{state}</span> <span>{count(done, words.item)}</span>
             <progress value={done} max={totals.done || 1} aria-label={`Share of ${name}`} />
           </li>
         ))}
       </ul>
-      {children}
+      <label>
+        <input type="checkbox" checked={isWorking} onChange={() => setWorking(!isWorking)} /> {words.toggle}
+      </label>
       <div className="buttons">
         <Action run={addDevice}>Add a device</Action>
         <Action run={addVolunteer}>Add a volunteer</Action>

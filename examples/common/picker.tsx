@@ -1,0 +1,62 @@
+// Lets the user drop or choose files.
+import { type FileWithPath, fromEvent } from 'file-selector'
+import { type SyntheticEvent, useState } from 'react'
+
+export interface Chosen {
+  /** The file's name, after the folders that were chosen with it. */
+  readonly path: string
+  readonly file: File
+}
+
+/** Matches the files that operating systems and file servers add to a folder. */
+const SYSTEM_FILE =
+  /(^|\/)(\.[^/]*|(eh)?thumbs\.db|desktop\.ini)$|(^|\/)(__MACOSX|@eaDir|\$RECYCLE\.BIN|\.(thumbnails|Trash|Spotlight|fseventsd)[^/]*)\//i
+
+const { compare } = new Intl.Collator('en', { numeric: true })
+
+interface Props {
+  readonly legend: string
+  /** The label of the button that chooses files. */
+  readonly label: string
+  readonly accept: string
+  /** Takes the files, sorted by path, and resolves with a note for the user. */
+  readonly add: (chosen: readonly Chosen[]) => Promise<string>
+}
+
+export function Picker({ legend, label, accept, add }: Props) {
+  const [note, setNote] = useState('')
+  const [problem, setProblem] = useState('')
+
+  async function read(event: SyntheticEvent) {
+    event.preventDefault()
+    setNote('')
+    setProblem('')
+    const files = (await fromEvent(event.nativeEvent)) as FileWithPath[]
+    // Otherwise choosing the same files again would fire no event.
+    if (event.target instanceof HTMLInputElement) event.target.value = ''
+    const chosen = files
+      .map((file) => ({ path: file.relativePath.replace(/^\.?\//, ''), file }))
+      .filter(({ path }) => !SYSTEM_FILE.test(path))
+      .sort((a, b) => compare(a.path, b.path))
+    setNote(chosen.length === 0 ? 'No files were found there.' : await add(chosen))
+  }
+  const take = (event: SyntheticEvent) => read(event).catch(({ message }) => setProblem(message))
+
+  return (
+    <fieldset onDragOver={(event) => event.preventDefault()} onDrop={take} onChange={take}>
+      <legend>{legend}</legend>
+      <div className="buttons">
+        <label className="button">
+          {label} <input type="file" accept={accept} multiple />
+        </label>
+        <label className="button">
+          Choose a folder <input type="file" {...{ webkitdirectory: '' }} />
+        </label>
+      </div>
+      <p className="hint" aria-live="polite">
+        {note}
+      </p>
+      <p role="alert">{problem}</p>
+    </fieldset>
+  )
+}

@@ -1,0 +1,65 @@
+// Compares the sizes of the converted photos with those of their originals.
+import { useEffect, useState } from 'react'
+import type { JobProgress, Keeper } from 'tabkeeper'
+import { count } from '../common/status.ts'
+import { converted, type Selection } from './album.ts'
+
+/** The number of compared photos, and their sizes in bytes. */
+export interface Savings {
+  readonly photos: number
+  readonly before: number
+  readonly after: number
+}
+
+const NONE: Savings = { photos: 0, before: 0, after: 0 }
+/** After this many milliseconds, the hook looks for the results that it has missed. */
+const READ_AGAIN_AFTER = 5000
+
+const sum = (a: Savings, b: Savings): Savings => ({
+  photos: a.photos + b.photos,
+  before: a.before + b.before,
+  after: a.after + b.after,
+})
+
+/** Reads the results of a selection as they arrive, and keeps only their sizes. */
+export function useSavings(keeper: Keeper, selection: Selection, progress: JobProgress | null): Savings {
+  const [savings, setSavings] = useState(NONE)
+  const [counted] = useState(() => new Set<number>())
+  const isBehind = progress !== null && (progress.open > 0 || savings.photos < progress.done)
+  useEffect(() => {
+    if (!isBehind) return
+    const stop = new AbortController()
+    async function read() {
+      for await (const { index, image } of converted(keeper, selection, stop.signal, { ordered: false })) {
+        if (counted.has(index)) continue
+        counted.add(index)
+        setSavings((old) => sum(old, { photos: 1, before: selection.photos[index]![1], after: image.size }))
+      }
+    }
+    async function follow() {
+      while (!stop.signal.aborted) {
+        // The sentence names how many photos it covers, and the thumbnails show why one is missing.
+        await read().catch((error) => stop.signal.aborted || console.debug(error))
+        await new Promise((resolve) => setTimeout(resolve, READ_AGAIN_AFTER))
+      }
+    }
+    void follow()
+    return () => stop.abort()
+  }, [keeper, selection, counted, isBehind])
+  return savings
+}
+
+function sizeText(bytes: number): string {
+  if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`
+  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(2)} GB`
+}
+
+/** Returns a sentence about the space that the selections save together. */
+export function savingsText(all: readonly Savings[]): string {
+  const { photos, before, after } = all.reduce(sum, NONE)
+  if (photos === 0) return ''
+  const scope = `in ${count(photos, 'photo')}`
+  if (after >= before) return `No space saved: ${sizeText(before)} became ${sizeText(after)}, ${scope}.`
+  const percent = Math.floor(100 - (100 * after) / before)
+  return `Space saved: ${sizeText(before - after)} of ${sizeText(before)} (${percent} %), ${scope}.`
+}
