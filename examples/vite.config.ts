@@ -5,7 +5,7 @@ import { defineConfig, type PreviewServer, type ViteDevServer } from 'vite'
 import { slimPeer } from '../scripts/slim-peer.ts'
 import { workerTexts } from '../scripts/worker-texts.ts'
 import { attachSignal } from '../src/node/signal/server.ts'
-import { outboxApi } from './outbox/server.ts'
+import { outboxMiddleware } from './outbox/server.ts'
 
 const source = (path: string): string => new URL(`../src/${path}`, import.meta.url).pathname
 
@@ -21,10 +21,7 @@ function serveBackend({ middlewares, httpServer }: ViteDevServer | PreviewServer
   if (httpServer === null || !('requestTimeout' in httpServer)) return
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-examples-'))
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
-  const outbox = outboxApi(mkdtempSync(join(folder, 'uploads-')))
-  middlewares.use((request, response, next) =>
-    request.url?.startsWith('/api/outbox/') ? outbox(request, response) : next(),
-  )
+  middlewares.use(outboxMiddleware())
   // Only a signaling server with a store can change a secret.
   attachSignal(httpServer, { path: '/signal', data: mkdtempSync(join(folder, 'signal-')), firstStart: true })
 }
@@ -46,7 +43,16 @@ export default defineConfig({
   server: { fs: { allow: ['..'] } },
   worker: { format: 'es', plugins: () => [workerTexts(), slimPeer()] },
   optimizeDeps: {
-    include: ['yjs', 'tus-js-client', 'react', 'react-dom/client', 'react/jsx-runtime', 'react/jsx-dev-runtime'],
+    include: [
+      'yjs',
+      'tus-js-client',
+      'tesseract.js',
+      'pdf-lib',
+      'react',
+      'react-dom/client',
+      'react/jsx-runtime',
+      'react/jsx-dev-runtime',
+    ],
     noDiscovery: true,
   },
 })

@@ -32,22 +32,22 @@ const reactGuide: Plugin = {
   },
 }
 
-const config: InlineConfig = {
+const PAGES = [...EXAMPLES.map((name) => `examples/${name}/index.html`), 'test/browser/pages/react-guide.html']
+
+const configOf = (name: string, input: string[]): InlineConfig => ({
   root: top,
   configFile: `${top}examples/vite.config.ts`,
   logLevel: 'error',
   plugins: [reactGuide],
   build: {
-    outDir: `out/applications-${process.pid}`,
+    outDir: `out/${name}-${process.pid}`,
     minify: false,
-    rolldownOptions: {
-      input: [...EXAMPLES.map((name) => `examples/${name}/index.html`), 'test/browser/pages/react-guide.html'],
-    },
+    rolldownOptions: { input },
   },
   preview: { host: '127.0.0.1', port: 0 },
-}
+})
 
-async function serveApplications(): Promise<string> {
+async function serveApplications(config: InlineConfig): Promise<string> {
   const before = process.env['NODE_ENV']
   process.env['NODE_ENV'] = 'development'
   await build(config)
@@ -62,17 +62,28 @@ async function serveApplications(): Promise<string> {
  * a browser of their own.)
  */
 let serving: Promise<string> | null = null
+let servingOcr: Promise<string> | null = null
 
 /**
  * `applications`: the address of a server of applications that import the library by its name.
  * Their React is the one for development, whose StrictMode runs effects twice.
+ *
+ * `ocrTool`: the address of the OCR example. It has its own build, because its engines are large.
  */
-export const test = base.extend<{ readonly applications: string }>({
+export const test = base.extend<{ readonly applications: string; readonly ocrTool: string }>({
   applications: [
     // biome-ignore lint/correctness/noEmptyPattern: Playwright reads from it which fixtures are needed
     async ({}, use) => {
-      serving ??= serveApplications()
+      serving ??= serveApplications(configOf('applications', PAGES))
       await use(await serving)
+    },
+    { timeout: 60_000 },
+  ],
+  ocrTool: [
+    // biome-ignore lint/correctness/noEmptyPattern: Playwright reads from it which fixtures are needed
+    async ({}, use) => {
+      servingOcr ??= serveApplications(configOf('ocr', ['examples/ocr/index.html']))
+      await use(`${await servingOcr}/examples/ocr/`)
     },
     { timeout: 60_000 },
   ],

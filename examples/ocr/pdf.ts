@@ -1,0 +1,105 @@
+// Opens a PDF with pdf.js, in a page or in a Web Worker, from the application's own files.
+import { getDocument, type PDFPageProxy, PDFWorker } from 'pdfjs-dist/legacy/build/pdf.mjs'
+import workerUrl from 'pdfjs-dist/legacy/build/pdf.worker.min.mjs?url'
+import jbig2Url from 'pdfjs-dist/wasm/jbig2.wasm?url'
+import openjpegUrl from 'pdfjs-dist/wasm/openjpeg.wasm?url'
+import { download } from './download.ts'
+import type { Picture } from './page.ts'
+import { DPI, pictureOf } from './picture.ts'
+
+const FONT_URLS = import.meta.glob<string>('./*.{pfb,ttf}', {
+  base: '../../node_modules/pdfjs-dist/standard_fonts',
+  query: '?url',
+  import: 'default',
+  eager: true,
+  exhaustive: true,
+})
+
+export interface Pdf {
+  readonly pages: number
+  /** Resolves with null if the page is damaged. The first page has the number 1. */
+  render(number: number): Promise<Picture | null>
+  close(): void
+}
+
+/** pdf.js's own factories need a document, which a Web Worker lacks. */
+class CanvasFactory {
+  create(width: number, height: number) {
+    const canvas = new OffscreenCanvas(width, height)
+    return { canvas, context: canvas.getContext('2d', { willReadFrequently: true }) }
+  }
+  reset({ canvas }: { canvas: OffscreenCanvas }, width: number, height: number) {
+    Object.assign(canvas, { width, height })
+  }
+  destroy(created: { canvas: OffscreenCanvas }) {
+    this.reset(created, 0, 0)
+  }
+}
+
+class FilterFactory {
+  addFilter = () => 'none'
+  addAlphaFilter = () => 'none'
+  addLuminosityFilter = () => 'none'
+  destroy() {}
+}
+
+/** The image decoders load first, because pdf.js would take a failed download for a damaged page. */
+async function loadDataFactory() {
+  const [jbig2, openjpeg] = await Promise.all([download(jbig2Url), download(openjpegUrl)])
+  const decoders: Record<string, Uint8Array> = { 'jbig2.wasm': jbig2, 'openjpeg.wasm': openjpeg }
+  return class {
+    async fetch({ filename }: { filename: string }): Promise<Uint8Array> {
+      const font = FONT_URLS[`./${filename}`]
+      return decoders[filename] ?? (font ? download(font) : Promise.reject(new Error(`${filename} is not included`)))
+    }
+  }
+}
+
+function startWorker(): Promise<Worker> {
+  const worker = new Worker(workerUrl, { type: 'module' })
+  return new Promise((resolve, reject) => {
+    worker.onmessage = () => resolve(worker)
+    worker.onerror = () => reject(new Error(`${workerUrl} could not be loaded`))
+  })
+}
+
+async function render(page: PDFPageProxy): Promise<Picture | null> {
+  const { width, height } = page.getViewport({ scale: 1 })
+  let isDamaged = false
+  const picture = await pictureOf(width, height, DPI / 72, (canvas) => {
+    const viewport = page.getViewport({ scale: canvas.width / width })
+    // For a screen, pdf.js would wait for the animation frames of a window.
+    const task = page.render({ canvas: canvas as unknown as HTMLCanvasElement, viewport, intent: 'print' })
+    // pdf.js leaves out an image that it cannot decode, and lists it as null while it draws.
+    task.onContinue = (proceed: () => void) => {
+      isDamaged ||= [...page.objs].some(([, image]) => image === null)
+      proceed()
+    }
+    return task.promise
+  })
+  return isDamaged ? null : picture
+}
+
+/** Rejects with pdf.js's `PasswordException` or `InvalidPDFException` if the file is the cause. */
+export async function openPdf(file: Blob): Promise<Pdf> {
+  const [data, BinaryDataFactory] = await Promise.all([file.arrayBuffer(), loadDataFactory()])
+  const port = await startWorker()
+  const close = () => port.terminate()
+  try {
+    const pdf = await getDocument({
+      data,
+      worker: PDFWorker.create({ port }),
+      CanvasFactory,
+      FilterFactory,
+      BinaryDataFactory,
+      disableFontFace: true,
+      isEvalSupported: false,
+      // With its own JPEG decoder, pdf.js finds the same damage in every browser.
+      isImageDecoderSupported: false,
+    }).promise
+    return { pages: pdf.numPages, render: (number) => pdf.getPage(number).then(render, () => null), close }
+  } catch (error) {
+    close()
+    throw error
+  }
+}

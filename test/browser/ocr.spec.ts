@@ -1,0 +1,151 @@
+// Operates the OCR example as a user does, with the real pdf.js and tesseract.js.
+import { execFileSync } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { drawPages, lockedPdf, plainTexts, scanOf, typedPdf } from '../fixtures/scans.ts'
+import { checkAppearance } from './appearance.ts'
+import { test } from './applications.ts'
+import { linkFrom, press } from './converter.ts'
+import { expect, type Page } from './fixtures.ts'
+
+const MODEL = /\/assets\/eng\.traineddata/
+
+const pdf = (name: string, buffer: Buffer) => ({ name, mimeType: 'application/pdf', buffer })
+const wordsOf = (text: string): string => text.trim().replace(/\s+/g, ' ')
+/** Where tesseract.js sees a new paragraph varies with the JPEG noise, so empty lines do not count. */
+const linesOf = (text: string): string[] => text.split('\n').filter(Boolean)
+const textsOf = (page: Page) => page.locator('.pages .text')
+
+/** Gives the browser one slot, and returns a list that collects the origins which it contacts. */
+async function prepare(page: Page): Promise<Set<string>> {
+  await page.addInitScript(() => Object.defineProperty(navigator, 'hardwareConcurrency', { value: 1 }))
+  const origins = new Set<string>()
+  page.context().on('request', (request) => origins.add(new URL(request.url()).origin))
+  return origins
+}
+
+async function download(page: Page, button: string): Promise<string> {
+  const [file] = await Promise.all([page.waitForEvent('download'), press(page, button)])
+  return file.path()
+}
+
+/** Returns the words of each page of the searchable PDF, as another program finds them. */
+async function searchableWords(page: Page): Promise<string[]> {
+  const path = await download(page, 'Download searchable PDF')
+  return execFileSync('pdftotext', ['-raw', path, '-'], { encoding: 'utf8' }).split('\f').slice(0, -1).map(wordsOf)
+}
+
+for (const { count, lines, tag } of [
+  { count: 4, lines: 3, tag: [] },
+  { count: 12, lines: 5, tag: ['@slow'] },
+])
+  test(
+    `the OCR tool reads ${count} pages on two browsers, with a reload and a damaged page`,
+    { tag },
+    async ({ ocrTool, browsers }, info) => {
+      const [laptop, phone] = (await browsers(2)) as [Page, Page]
+      const jpegs = await drawPages(laptop, count, lines)
+      const damaged = count / 2
+      const origins = [await prepare(laptop), await prepare(phone)]
+      // The phone keeps the first page until its model arrives, so the reload comes during the job.
+      let letModelArrive = (): void => {}
+      const arrival = new Promise<void>((resolve) => {
+        letModelArrive = resolve
+      })
+      await phone.context().route(MODEL, (route) => arrival.then(() => route.continue()))
+
+      await laptop.goto(ocrTool)
+      await phone.goto(await linkFrom(laptop, 'Add a device', /#tabkeeper=/))
+      await laptop.getByLabel('Read on this device').uncheck()
+      const devices = phone.getByRole('list', { name: 'Devices' }).getByRole('listitem')
+      await expect(devices).toContainText(['(this device) ready', 'paused'])
+      await laptop.getByLabel('Choose files').setInputFiles(pdf('Größe 2026 (1).pdf', await scanOf(jpegs, damaged)))
+      for (const page of [laptop, phone]) await expect(page.getByText(/Loading the text model: [1-9]/)).toBeVisible()
+      await laptop.getByLabel('Read on this device').check()
+      await expect(textsOf(phone).first()).toContainText('This is sheet')
+      await expect(laptop.getByRole('status')).toContainText('so you can reload')
+      await laptop.reload()
+      letModelArrive()
+
+      const plain = await plainTexts(jpegs)
+      for (const [at, text] of plain.entries()) expect(text).toContain(`This is sheet ${at + 1} of the report`)
+      for (const page of [laptop, phone]) {
+        const ended = `${count - 1} of ${count} pages read, 1 failed.`
+        await expect(page.getByRole('status')).toContainText(ended, { timeout: 180_000 })
+        await expect(textsOf(page)).toHaveCount(count - 1)
+        expect((await textsOf(page).allTextContents()).map(linesOf)).toEqual(plain.toSpliced(damaged, 1).map(linesOf))
+        await expect(page.locator('.failures li')).toHaveText([`Page ${damaged + 1}: is damaged in the PDF file`])
+      }
+      await expect(devices).toContainText([/ready [1-9]/, /ready [1-9]/])
+      const whole = plain.with(damaged, `[Page ${damaged + 1} could not be read.]\n`)
+      const saved = readFileSync(await download(laptop, 'Download text'), 'utf8')
+      expect(saved.split('\f').map(linesOf)).toEqual(whole.map(linesOf))
+      expect(await searchableWords(phone)).toEqual(whole.map(wordsOf))
+      for (const contacted of origins) expect([...contacted]).toEqual([new URL(ocrTool).origin])
+      await checkAppearance(laptop, info)
+    },
+  )
+
+test('the OCR tool names the cause if it cannot open a file, and reads photos as one document', async ({
+  ocrTool,
+  tabs,
+}) => {
+  const [page] = (await tabs(1)) as [Page]
+  const jpegs = await drawPages(page, 2, 2)
+  const scan = await scanOf(jpegs)
+  await prepare(page)
+  let loads = 0
+  page.context().on('request', (request) => MODEL.test(request.url()) && loads++)
+  await page.goto(ocrTool)
+  const input = page.getByLabel('Choose files')
+  await input.setInputFiles([
+    pdf('cut.pdf', scan.subarray(0, 500)),
+    pdf('locked.pdf', await lockedPdf()),
+    pdf('notes.pdf', Buffer.from('some notes')),
+    ...jpegs.map((buffer, at) => ({ name: `IMG_${9 + at}`, mimeType: 'text/plain', buffer })).reverse(),
+  ])
+  await expect(page.getByRole('alert')).toHaveText(
+    `cut.pdf: is a damaged or incomplete PDF file
+    locked.pdf: has a password. Add a copy without it
+    notes.pdf: is neither a PDF file nor a photo`,
+  )
+  await expect(page.getByRole('heading', { level: 3 })).toHaveText(['Page 1 (IMG_9)', 'Page 2 (IMG_10)'])
+  const words = await searchableWords(page)
+  expect(words).toEqual([expect.stringContaining('sheet 1 of'), expect.stringContaining('sheet 2 of')])
+
+  page.once('dialog', (dialog) => void dialog.accept())
+  await press(page, 'Delete')
+  await expect(page.getByRole('article')).toHaveCount(0)
+  const typed = pdf('letter.pdf', await typedPdf('The font of this letter is not embedded'))
+  for (const _ of [1, 2]) await input.setInputFiles(typed)
+  await expect(textsOf(page)).toHaveText(['The font of this letter is not embedded'])
+  await expect(page.getByRole('status')).toContainText(/1 of 1 pages read.*so you can reload/)
+  expect(loads, 'one model serves both documents').toBe(1)
+})
+
+test('the OCR tool reports a model that does not load, and a volunteer reads instead @slow', async ({
+  ocrTool,
+  browsers,
+  complaints,
+}) => {
+  const [laptop, volunteer] = (await browsers(2)) as [Page, Page]
+  const scan = await scanOf(await drawPages(laptop, 2, 2))
+  for (const page of [laptop, volunteer]) await prepare(page)
+  await laptop.context().route(MODEL, (route) => route.fulfill({ status: 503 }))
+  await laptop.goto(ocrTool)
+  const link = await linkFrom(laptop, 'Add a volunteer', /volunteer#/)
+  await laptop.getByLabel('Choose files').setInputFiles(pdf('scan.pdf', scan))
+  await expect(laptop.getByText('The text model could not be loaded')).toBeVisible()
+  await laptop.getByLabel('Read on this device').uncheck()
+  await volunteer.goto(link)
+  await expect(textsOf(laptop)).toContainText(['sheet 1 of', 'sheet 2 of'])
+  await expect(volunteer.getByRole('status')).toContainText('You have read 2 pages')
+  expect(complaints.splice(0).filter((one) => !one.includes('503'))).toEqual([])
+})
+
+test("the OCR tool's files that call the library have fewer than 100 lines", () => {
+  const folder = new URL('../../examples/ocr/', import.meta.url)
+  const sources = readdirSync(folder).map((name) => readFileSync(new URL(name, folder), 'utf8'))
+  const callers = sources.filter((source) => /^import (?!type).* from 'tabkeeper/m.test(source))
+  expect(callers).toHaveLength(2)
+  expect(callers.join('').split('\n').length).toBeLessThan(100)
+})
