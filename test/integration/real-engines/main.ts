@@ -1,6 +1,6 @@
 // Runs jobs with the default options on two real engines in Web Workers: transformers.js, which
 // stays broken after one bad input, and ffmpeg.wasm, which wears out. `npm run test:real-engines`
-// installs them in a temporary folder.
+// installs them in a temporary folder. The first brings ONNX Runtime, which guide.ts uses.
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,6 +11,7 @@ import type { Keeper } from '../../../src/index.ts'
 import { launchChromium } from '../../browser/chromium.ts'
 import { serveApplication } from '../engines/site.ts'
 import { npmInstall } from '../package/run.ts'
+import { followGuide } from './guide.ts'
 import { tinyModel } from './tiny-model.ts'
 
 const ENGINES = ['@huggingface/transformers@4.3.2', '@ffmpeg/core@0.12.10']
@@ -114,6 +115,7 @@ try {
       .goto(`${site.url}?ensemble=engines`)
       .then(() => check(page))
       .finally(() => browser.close())
+    await followGuide(folder, site.url)
   } finally {
     await site.close()
   }
