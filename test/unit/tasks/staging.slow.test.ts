@@ -118,7 +118,7 @@ describe('a task whose files are on their way', () => {
   ])('keeps its first lease with %s, and fetches in its slot', async (_, laptop, phone) => {
     const { work, add, pass, until, leasesOf, starts } = await open(laptop, phone)
     const worker = await work('phone')
-    await until((await add({ ms: 300 })).result())
+    await until((await add({ ms: 300, file: new Blob(['small']) })).result())
     await add({ ms: 600 })
     const task = await add({ ms: 100, file: photo() })
     await pass(3500)
@@ -196,10 +196,12 @@ test("a guest's task is running from the time when the guest starts it", async (
 })
 
 test('a task goes to a free worker whose browser holds its file', async () => {
-  const { work, add, until } = await open({}, { mbit: 50 })
-  await work('laptop')
+  const { work, add, pass, leasesOf } = await open({}, { mbit: 50 })
+  const laptop = await work('laptop')
   await work('phone', { slots: 8 })
-  expect(await until((await add({ ms: 100, file: photo() })).result())).toBe('laptop')
+  await add({ ms: 10_000, file: photo() })
+  await pass(2000)
+  expect(await leasesOf(laptop)).toEqual(['0'])
 })
 
 test('a speculative run leaves its slot to a staged task', async () => {
