@@ -117,7 +117,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   unit: { ...vitest(), env: { FRESH_SEEDS: '1' } },
   browser: inWholeBrowser(browser('--grep', '@slow|@timed')),
   engines: npm('test:engines'),
-  'real-engines': npm('test:real-engines'),
+  'real-engines': inWholeBrowser(npm('test:real-engines')),
   outbox: inWholeBrowser(npm('test:outbox')),
   package: npm('test:package', '--all'),
   'package-node-24': npm('test:package', 'node-24'),
