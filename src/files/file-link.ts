@@ -85,8 +85,11 @@ interface PendingRequest {
 
 /** The largest message is a piece with its header. */
 const MESSAGE_BYTES_MAX = LIMITS.filePieceBytes + 1024
-/** The default timeout of a request: milliseconds without progress. */
-const PATIENCE = 5000
+/**
+ * The default timeout of a request: milliseconds without progress. After that long, a transfer also
+ * looks for further sources.
+ */
+export const PATIENCE = 5000
 /** How often the link checks for requests that have timed out, in milliseconds. */
 const LOOK_EVERY = 250
 /**

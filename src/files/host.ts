@@ -22,7 +22,7 @@ import type {
 import type { FileContent } from './content.ts'
 import { copyElsewhere, isSpare, otherHolders, SOON } from './copies.ts'
 import { copyIntoStore, nameOf } from './copy-into-store.ts'
-import type { FileLink, FilePeer } from './file-link.ts'
+import { type FileLink, type FilePeer, PATIENCE } from './file-link.ts'
 import { FileLinks, type FileLinksParts } from './file-links.ts'
 import { limitConcurrency, TWO_LARGE_FILES, weightOf } from './limit-concurrency.ts'
 import { maintainFiles, removeUnused } from './maintenance.ts'
@@ -81,8 +81,6 @@ const SERVED_MAX = 4
 const FIRST_WAIT = 1500
 /** How often a browser that copies a file for another one reports progress, in milliseconds. */
 const PROGRESS_EVERY = 1000
-/** How often the holders of a file are looked up while it is fetched, in milliseconds. */
-const SEEK_EVERY = 5000
 /**
  * How long a transfer waits for a link to its best source before it asks others, in milliseconds.
  */
@@ -462,7 +460,7 @@ export class FileHost implements FileKeeper {
     if (best === undefined || (await links.reach(best, signal, BEST_SOURCE_WITHIN)) === null) holders.forEach(reach)
     // A tree helps only if the holder's line is the limit, and not a slow browser above this one.
     const leaveIfSlow = async (holder: FilePeer): Promise<void> => {
-      await sleep(clock, SEEK_EVERY / 2, signal)
+      await sleep(clock, PATIENCE / 2, signal)
       const link = await links.reach(holder, signal)
       if (link === null || !(await transfer.isFasterFrom(link))) return
       first = []
@@ -473,8 +471,8 @@ export class FileHost implements FileKeeper {
     if (parent && !holders.includes(parent)) leaveIfSlow(holders[0] as FilePeer).catch(swallow())
     for (;;) {
       choose([...first, ...holders])
-      await sleep(clock, SEEK_EVERY, signal)
-      if (clock.now() - transfer.progressAt < SEEK_EVERY / 2) continue
+      await sleep(clock, PATIENCE, signal)
+      if (clock.now() - transfer.progressAt < PATIENCE / 2) continue
       holders = await findHolders()
       holders.forEach(reach)
     }

@@ -4,7 +4,7 @@ import { hasCode } from '../base/errors.ts'
 import { abortError, unlessAborted } from '../client/abort.ts'
 import type { Clock } from '../client/clock.ts'
 import { WakeSignal } from '../recipes/wake-signal.ts'
-import type { FileLink } from './file-link.ts'
+import { type FileLink, PATIENCE } from './file-link.ts'
 import type { FileKey, Request } from './messages.ts'
 import { MissingPieces } from './missing-pieces.ts'
 import { base64Url, DIGEST_BYTES, type Hash, pieceCount, pieceSpan, release } from './pieces.ts'
@@ -31,16 +31,15 @@ export interface TransferParts {
 
 /**
  * A transfer starts with only the best source, so that the others keep their uplinks for other
- * files. For every SLOW_AFTER milliseconds without a piece it adds a source, up to SOURCES_MAX.
+ * files. For every PATIENCE milliseconds without a piece it adds a source, up to SOURCES_MAX.
  */
 const SOURCES_MAX = 3
-const SLOW_AFTER = 5000
 /**
  * If another browser requests a piece that has not arrived yet, the request waits for it, but only
  * until this transfer has made no progress for this many milliseconds. That is less than the
  * request's timeout.
  */
-const PASSES_ON_WITHIN = 4000
+const PASSES_ON_WITHIN: number = PATIENCE - 1000
 /**
  * How many pieces are requested from one source concurrently, so that the next piece is in flight
  * while one is being stored, and while another waits for a lost packet. The source answers in order
@@ -212,7 +211,7 @@ export class Transfer {
   #askMore(): void {
     const { sources, clock } = this.#parts
     const now = clock.now()
-    const slowness = Math.floor((now - this.progressAt) / SLOW_AFTER)
+    const slowness = Math.floor((now - this.progressAt) / PATIENCE)
     this.#sourcesMax = Math.min(SOURCES_MAX, Math.max(this.#sourcesMax, 1 + slowness))
     const usable = sources().filter((link) => (this.#rests.get(link) ?? 0) <= now)
     for (const link of usable.slice(0, this.#sourcesMax)) {

@@ -146,8 +146,8 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     'uplink',
     'a later request overtakes that of another link',
     'uplink',
-    'turn < next.turn(now)',
-    'turn > next.turn(now)',
+    'return ++this.#turns',
+    'return 1 / ++this.#turns',
   ),
   broken(
     'turn-without-window',

@@ -129,11 +129,26 @@ it('the oldest request goes first, across links', async () => {
 it('slow receivers with older requests leave the rest of the uplink to others', async () => {
   const { world, links } = open(80, [2, 2])
   const [a, b, fast] = links
+  // A new link would go out of turn.
+  void fast.send(2)
+  await world.run(2000)
   for (const { sender } of [a, b]) for (let i = 0; i < 20; i++) sender.push(new Uint8Array(PIECE))
-  await world.run(3000)
+  await world.run(5000)
   void fast.send(30)
-  await world.run(60_000, () => fast.lengths.length === 30)
-  expect(world.now - 3000).toBeLessThan((1.2 * 30 * PIECE * 1.08) / 2000)
+  await world.run(60_000, () => fast.lengths.length === 32)
+  expect(world.now - 5000).toBeLessThan((1.2 * 30 * PIECE * 1.08) / 2000)
+})
+
+it('a photo soon gets past slow receivers that have filled the shared window', async () => {
+  const { world, links } = open(40, [1, 1])
+  const [a, b, fast] = links
+  void fast.send(2)
+  await world.run(2000)
+  for (const { sender } of [a, b]) for (let i = 0; i < 30; i++) sender.push(new Uint8Array(PIECE))
+  await world.run(5000)
+  void fast.send(4)
+  await world.run(60_000, () => fast.lengths.length === 6)
+  expect(world.now - 5000).toBeLessThan((1.85 * 4 * PIECE * 1.08) / 2250)
 })
 
 it('receivers that are slower than the uplink are served together', async () => {
