@@ -93,8 +93,8 @@ export interface AddOptions {
    */
   readonly maxCrashes?: number
   /**
-   * The time limit of each attempt in milliseconds, including the time to fetch the task's files.
-   * An attempt that exceeds it fails.
+   * The time limit of each attempt in milliseconds. An attempt that exceeds it fails. The time to
+   * fetch the task's files counts only if the task cannot be prefetched, as in a queue with limits.
    *
    * @defaultValue Infinity
    */
