@@ -453,7 +453,7 @@ export class FileHost implements FileKeeper {
     const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(swallow())
     let holders = await findHolders()
     const isRelayed = isShared && isWorthRelaying(file) && holders.length > 0
-    // `parent` is this browser's source in the file's tree. If joining fails, the holders are asked.
+    // `parent` is this browser's source in the file's tree. If joining fails, it has none.
     const parent = isRelayed && (await joinTree(this.#session(), file, this.#parts, holders).catch(swallow()))
     let first = parent ? [parent] : []
     const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))

@@ -1,6 +1,6 @@
 /** The maximum weight, which a file of 448 KiB or more has. */
 const LARGE_FILE = 8
-/** The limit for files that are stored or copied together. When one ends, the other one continues. */
+/** The limit for files that are stored or copied together. When one ends, another continues. */
 export const TWO_LARGE_FILES: number = 2 * LARGE_FILE
 
 /**

@@ -10,7 +10,7 @@ import type { FileKey } from './messages.ts'
 import { pieceCount } from './pieces.ts'
 import { decodeRecord, recordPath } from './records.ts'
 
-/** The parent of one ephemeral node for each browser that fetches a relayed file, or has done so. */
+/** The parent of one ephemeral node for each browser that fetches or has fetched a relayed file. */
 const FETCHERS = '/tk/fetchers'
 /** The longest chain. Each browser in it delays the file by one piece. */
 const CHAIN_MAX = 8

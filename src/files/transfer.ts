@@ -25,7 +25,7 @@ export interface TransferParts {
   readonly reserve?: number
   /** Called with the number of bytes that are stored. */
   readonly onProgress: (bytes: number) => void
-  /** Called when no browser with the file has been reachable for two seconds, or a copy is refused. */
+  /** Called when no source has been reachable for two seconds, or a copy is withdrawn. */
   readonly onWaiting: () => void
 }
 

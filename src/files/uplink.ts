@@ -59,9 +59,9 @@ const isWanted = ({ spare }: Answer): boolean => spare === undefined || spare.st
  * requests and answers, which are cut into *frames*. The largest answer is one *piece* of a file.
  *
  * All file links of a replica share the device's uplink, so this sends their frames within one
- * shared congestion window, paced over the round trip. The oldest wanted request goes first, so that
- * one file is complete early, and not all of them late. Each link also has its own window, so a slow
- * receiver leaves the rest of the uplink to the next request.
+ * shared congestion window, paced over the round trip. The oldest wanted request goes first, so
+ * that one file is complete early, and not all of them late. Each link also has its own window, so
+ * a slow receiver leaves the rest of the uplink to the next request.
  *
  * Spare copies are scavenger traffic. They go last, and around wanted data they run only as long as
  * they see no delay, whether that comes from the network or from a busy CPU.

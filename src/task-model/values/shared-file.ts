@@ -23,7 +23,7 @@ const known = new WeakMap<ZnodeClient, WeakMap<FileContent, SharedFile>>()
  * The upload of one Blob, shared by all tasks of this session that have the Blob in their input. It
  * is stored and copied only once, and concurrent `queue.add` calls share each step.
  *
- * A caller runs `use`, `store`, perhaps `copy` (to a second browser, for durability), and `publish`.
+ * A caller runs `use`, `store`, perhaps `copy` (to a second browser), and `publish`.
  * It then adds its task to the queue, and calls `named` and `release`.
  *
  * An ephemeral *reservation* node protects the file from cleanup until a task refers to it. The
