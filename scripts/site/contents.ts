@@ -12,7 +12,7 @@ export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top),
 /** The manual's table of contents: its sections with their documents, in the order of reading. */
 export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Start: ['README.md', ...guides('tutorial', 'concepts'), 'examples/README.md'],
-  Work: guides('tasks', 'jobs', 'files', 'outbox', 'schedules', 'guests'),
+  Work: guides('tasks', 'jobs', 'engines', 'files', 'outbox', 'schedules', 'guests'),
   Coordination: guides('data', 'recipes', 'channels'),
   Devices: guides('devices', 'offline', 'hosting', 'thin-clients', 'node-devices', 'gateways', 'security'),
   'In your application': guides('frameworks', 'react', 'testing', 'inspector'),
