@@ -101,6 +101,10 @@ class QueueIndex {
     if (type === 'lost' || type === 'resumed' || type === 'resync') this.#isWatching = type !== 'lost'
     const place = this.#paths.parse(path)
     if ('id' in place) this.#changed.add(place.id)
+    // An index may be held without being read. From this size on, a scan costs hardly more.
+    if (this.#changed.size <= this.#tasks.size + READ_MAX) return
+    this.#changed.clear()
+    this.#hasGap = true
   }
 
   /** Keeps the index until the returned function is called. */
@@ -150,16 +154,14 @@ class QueueIndex {
       this.#hasGap ||= newestZxid === undefined || newestZxid !== this.#knownUpTo
       this.#knownUpTo = newestZxid
     }
-    if (this.#hasGap) {
-      this.#hasGap = false
-      this.#scanned.clear()
-      for (const id of this.#tasks.keys()) this.#changed.add(id)
-    }
-    const scopes = [...this.#wanted].filter((scope) => !this.#scanned.has(scope) && !this.#scanned.has('all'))
-    for await (const ids of idsOf(client, this.#paths, scopes)) for (const id of ids) this.#changed.add(id)
-    for (const scope of scopes) this.#scanned.add(scope)
-    const changed = [...this.#changed]
+    const outdated = new Set(this.#hasGap ? this.#tasks.keys() : this.#changed)
+    if (this.#hasGap) this.#scanned.clear()
+    this.#hasGap = false
     this.#changed.clear()
+    const scopes = [...this.#wanted].filter((scope) => !this.#scanned.has(scope) && !this.#scanned.has('all'))
+    for await (const ids of idsOf(client, this.#paths, scopes)) for (const id of ids) outdated.add(id)
+    for (const scope of scopes) this.#scanned.add(scope)
+    const changed = [...outdated]
     for (let from = 0; from < changed.length; from += READ_MAX) {
       const ids = changed.slice(from, from + READ_MAX)
       const found = await readTasks(this.#context, this.#paths, ids, signal)

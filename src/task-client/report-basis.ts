@@ -9,6 +9,8 @@ export class ReportBasis {
   validFor: number = Number.POSITIVE_INFINITY
   /** The roots of the other subtrees that were read. */
   readonly roots: Set<string> = new Set()
+  /** Of the files' znodes, only these matter. */
+  readonly files: Set<string> = new Set()
   /** The records of the waiting tasks, whose reason changes if this page awaits their result. */
   readonly waiting: Set<string> = new Set()
   /** Aborts when the reading is obsolete. If it has used the index, that is kept until then. */

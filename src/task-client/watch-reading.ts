@@ -2,6 +2,7 @@
 // queue, or a part of its ReportBasis. While nothing changes, it reads nothing.
 import { unlessAborted } from '../client/abort.ts'
 import type { WatchNotice } from '../client/api.ts'
+import { FILES } from '../files/records.ts'
 import { forReads, pinSession } from '../recipes/across-sessions.ts'
 import { sessionIsOver } from '../recipes/retry.ts'
 import { WakeSignal } from '../recipes/wake-signal.ts'
@@ -13,7 +14,7 @@ import { onAwaited } from './wait-for-end.ts'
 import { watchBelow } from './watch-below.ts'
 
 export const NEVER: number = Number.POSITIVE_INFINITY
-/** The pause after a change that hardly ever matters, such as one of any file, in milliseconds. */
+/** The pause after a change that rarely matters, such as one of another task, in milliseconds. */
 export const LONG_PAUSE = 1000
 /**
  * A wait for a due time compares the clocks this often, in milliseconds, because timers may stand
@@ -80,6 +81,9 @@ async function* inSession<T>(
     })
   }
 
+  const dependsOn = (root: string, path: string): boolean =>
+    basis.roots.has(root) && (root !== FILES || path === root || basis.files.has(path))
+
   /** `readAt` and `wallAt` are the two clocks at the end of the last reading. */
   async function untilOutdated(readAt: number, wallAt: number): Promise<void> {
     for (;;) {
@@ -109,7 +113,7 @@ async function* inSession<T>(
       basis.inUse.abort()
       basis = new ReportBasis()
       const value = await unlessAborted(reading.read({ ...session, basis }), signal)
-      for (const root of basis.roots) watch(root, () => LONG_PAUSE)
+      for (const root of basis.roots) watch(root, ({ path }) => (dependsOn(root, path) ? LONG_PAUSE : NEVER))
       const readAt = clock.now()
       const wallAt = wallTime()
       yield value

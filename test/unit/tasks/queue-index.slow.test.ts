@@ -78,13 +78,13 @@ test('concurrent calls share one scan, and a short disconnection causes no other
   expect(requests().filter((one) => one.endsWith('/t99'))).toHaveLength(1)
 })
 
-test('a call sees the writes before it, however many there are', async () => {
+// Beyond about a thousand, the index forgets the ids of the changed tasks, and scans again.
+test.each([500, 1200])('a call sees the %i writes before it', async (length) => {
   const { queue } = await outbox(2)
   expect(await reasonOf(queue, 't1')).toBe(behind('t0'))
   const addAndDelete = async (): Promise<unknown> => {
-    // These are more changes than a watch's iterator buffers.
-    await queue.addAll(Array.from({ length: 4200 }, () => ({ name: 'send', input: 0 })))
     await queue.add('send', 0, { id: 'user', after: ['t0'] })
+    await queue.addAll(Array.from({ length }, () => ({ name: 'send', input: 0 })))
     return queue.handle('send', 't0').delete()
   }
   expect(await tabs.errorOf(addAndDelete())).toMatchObject({ code: 'NotEmpty', message: /user depends on t0/ })

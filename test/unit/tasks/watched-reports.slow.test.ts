@@ -1,6 +1,7 @@
 // Each cause that changes a report without a write to its task must wake the watchers.
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { announceHolder } from '../../../src/files/holders.ts'
+import { decodeRecord, encodeRecord, type FileRecord, isFileId, recordPath } from '../../../src/files/records.ts'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { TaskQuery } from '../../../src/task-client/task-query.ts'
 import type { AddOptions, AnyTasks, TaskReport } from '../../../src/task-model/task-types.ts'
@@ -120,4 +121,19 @@ test('the only browser with the input closes', async () => {
   expect(await after(3000)).toMatchObject({ reasonCode: 'no-worker', copies: 1 })
   adding.tab.expire()
   expect(await after(1500)).toMatchObject({ reasonCode: 'input-unavailable' })
+})
+
+test("a file gets a copy, whereas another task's file causes no request", async () => {
+  await tabs.until(here.queue.add('send', photo(), { id: 'task' }))
+  const [file = ''] = (await tabs.fileNodes(here)).filter(isFileId)
+  const tab = await tabs.open()
+  const after = watch('task', new TaskQueue<AnyTasks>(tab, 'q'))
+  expect(await after(3000)).toMatchObject({ copies: 1 })
+  const requests = countRequests(tab.client)
+  await tabs.until(here.tab.client.create(recordPath('ff')))
+  await after(3000)
+  expect(requests()).toEqual([])
+  const record = decodeRecord((await tabs.until(here.tab.client.getData(recordPath(file)))).data) as FileRecord
+  await tabs.until(here.tab.client.setData(recordPath(file), encodeRecord({ ...record, holders: ['b1', 'b2'] })))
+  expect(await after(1500)).toMatchObject({ copies: 2 })
 })
