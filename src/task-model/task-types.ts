@@ -94,7 +94,7 @@ export interface AddOptions {
   readonly maxCrashes?: number
   /**
    * The time limit of each attempt in milliseconds. An attempt that exceeds it fails. The time to
-   * fetch the task's files counts only if the task cannot be prefetched, as in a queue with limits.
+   * fetch the task's files does not count.
    *
    * @defaultValue Infinity
    */
