@@ -12,8 +12,8 @@ import type { Peer } from '../zab/peer.ts'
 const DELETION_BYTES = 150
 /** The bytes that a task's lease, start and completion add to a log. */
 const COMPLETION_BYTES = 1000
-/** A task's record has at least this many bytes, which bounds the number of tasks in a tree. */
-const RECORD_BYTES_MIN = 200
+/** The parent of all task queues. Any znode below it may be a task that has yet to run. */
+const QUEUES = '/tk/q'
 /** The bytes that opening the logs and the snapshot of an emptied tree need together. */
 const OPENING_BYTES = 1_500_000
 /** With this many free bytes for each log, nothing is refused. It exceeds what can be in flight. */
@@ -38,7 +38,7 @@ const DECAY = 0.95
 
 export interface SpaceParts {
   readonly log: TxnLog
-  readonly server: Pick<ReplicaServer, 'status'>
+  readonly server: Pick<ReplicaServer, 'status' | 'nodesBelow'>
   readonly peer: Readonly<Peer>
   readonly now: () => number
   readonly onMeasured: () => void
@@ -166,8 +166,7 @@ export class Space {
     this.#isMeasuring = true
     this.logs = 1 + siblingsOf(peer).length
     const deleting = this.logs * tree.znodes * DELETION_BYTES
-    // Any znode with enough data may be a task that has yet to run.
-    const tasks = Math.min(tree.znodes, Math.ceil(tree.dataBytes / RECORD_BYTES_MIN))
+    const tasks = server.nodesBelow?.(QUEUES) ?? 0
     this.#floor = OPENING_BYTES + deleting
     this.reserve = RESERVE_BYTES + deleting + this.logs * tasks * COMPLETION_BYTES
     // A snapshot may use the reserve.

@@ -138,6 +138,8 @@ export interface ReplicaServer {
   // ── the replicated state ──
   /** Returns a read-only view of an applied node, or null if it does not exist. */
   nodeAt?(path: string): AppliedNode | null
+  /** Returns the number of a node's descendants, in constant time. */
+  nodesBelow?(path: string): number
   /**
    * Applies one committed txn. Returns watch events and replies in the order in which clients must
    * see them. Never fails: a txn that cannot be decoded has no effect, on any replica. Set

@@ -151,6 +151,10 @@ export class Server implements ReplicaServer {
     return node === undefined ? null : { data: node.data, stat: node.stat(), children: node.children?.names ?? [] }
   }
 
+  nodesBelow(path: string): number {
+    return this.#state.tree.get(path)?.children?.below ?? 0
+  }
+
   /** True if this session, whose client is connected here, may read and write the znode. */
   mayUse(session: SessionId, path: string): boolean {
     const acl = this.#state.tree.get(path)?.acl ?? []

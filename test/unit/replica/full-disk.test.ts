@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
+import { QUEUES_ROOT } from '../../../src/task-model/queue-paths.ts'
 import { Quota } from '../../simulation/space/quota.ts'
 import { link, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
@@ -45,7 +46,7 @@ test('a full disk refuses growing writes without a trace in the log, and allows 
   expect(await fill(client)).toEqual(paths)
 })
 
-test('an application that has left 2.5 MB free takes locks and saves small changes indefinitely', async () => {
+test('an application that has left 2.5 MB free takes locks and saves checkpoints indefinitely', async () => {
   const { time, tab, quota } = await stage()
   const client = tab.client()
   await during(time, client.create('/checkpoint'))
@@ -54,10 +55,25 @@ test('an application that has left 2.5 MB free takes locks and saves small chang
     const paths = Array.from({ length: 50 }, (_, at) => `/lock-${at}`)
     await during(time, Promise.all(paths.map((path) => client.create(path, 'x'.repeat(2000), { mode: 'ephemeral' }))))
     await during(time, Promise.all(paths.map((path) => client.delete(path))))
-    await during(time, client.setData('/checkpoint', new Uint8Array(200 * (n % 2))))
+    const save = { op: 'setData', path: '/checkpoint', data: new Uint8Array(200 * (n % 2)) } as const
+    await during(time, client.multi([{ op: 'check', path: '/checkpoint', version: -1 }, save]))
     await time.advance(1000)
   }
-  expect(await during(time, codeOf(client.create('/more', 'data')))).toBe('QuotaExceeded')
+  expect(await during(time, codeOf(client.setData('/checkpoint', new Uint8Array(400))))).toBe('QuotaExceeded')
+})
+
+test('only the nodes of task queues reserve room for finishing', async () => {
+  const reserveFor = async (...parents: string[]): Promise<number> => {
+    const { time, tab } = await stage()
+    const client = tab.client()
+    for (const path of parents) await during(time, client.create(path))
+    const paths = Array.from({ length: 500 }, (_, at) => `${parents.at(-1)}/${at}`)
+    await during(time, Promise.all(paths.map((path) => client.create(path, new Uint8Array(400)))))
+    await time.advance(5000)
+    return tab.replica.reserve
+  }
+  expect(await reserveFor('/tk', '/tk/notes')).toBeLessThan(4.1e6)
+  expect(await reserveFor('/tk', QUEUES_ROOT)).toBeGreaterThan(4.5e6)
 })
 
 test('writes that add no data leave what opening and deleting need', async () => {
