@@ -1,24 +1,37 @@
-import { type AnyTasks, Keeper, type TaskQueue } from '../../src/index.ts'
+import { createElement } from 'react'
+import { createRoot, type Root } from 'react-dom/client'
+import { type AnyTasks, Keeper, type TaskHandle, type TaskQueue } from '../../src/index.ts'
+import { KeeperProvider, useTask, useTasks } from '../../src/react/index.ts'
 
-interface Timing {
-  readonly ms: number
-  readonly 'longest block, ms': number
-}
+type Figures = Record<string, number>
 
 declare global {
   interface Window {
-    listBench: { fill(count: number): Promise<void>; run(): Promise<Record<string, Timing>> }
+    listBench: {
+      fill(count: number): Promise<void>
+      /** Times sorted lists. The first one scans the queue. */
+      list(): Promise<Figures>
+      /** Resolves when the page shows the oldest tasks, and some rows that follow one task each. */
+      show(): Promise<void>
+      /** Unmounts the hooks, and times calls while the page still has its index. */
+      call(): Promise<Figures>
+    }
   }
 }
 
-const GROUPS = 1000
+const GROUPS = 100
+const ADDED_TOGETHER = 1000
+const ROWS = 20
+const CALLS = 200
 const QUERY = { state: ['waiting', 'delayed', 'blocked', 'running', 'failed'], order: 'added', limit: 100 } as const
+let keeper: Keeper
 let queue: TaskQueue<AnyTasks>
+let root: Root
 /** The ids of the unfinished tasks, the oldest first. */
 const ids: string[] = []
 
 /** Times a listing and checks it. A block is the time between two ticks of a 4 ms timer. */
-async function measure(list: () => Promise<readonly { readonly id: string }[]>): Promise<Timing> {
+async function timeList(name: string, list: () => Promise<readonly { readonly id: string }[]>): Promise<Figures> {
   const began = performance.now()
   let last = began
   let longest = 0
@@ -30,36 +43,63 @@ async function measure(list: () => Promise<readonly { readonly id: string }[]>):
   const tasks = await list().finally(() => clearInterval(timer))
   tick()
   if (tasks.map(({ id }) => id).join() !== ids.slice(0, QUERY.limit).join()) throw new Error('The list is wrong.')
-  return { ms: Math.round(last - began), 'longest block, ms': Math.round(longest) }
+  return { [`${name}, ms`]: last - began, [`${name}, longest block, ms`]: longest }
+}
+
+/** Returns the mean time of a call, for tasks that wait behind others. */
+async function timeCalls(call: (task: TaskHandle<unknown>) => Promise<boolean>): Promise<number> {
+  const began = performance.now()
+  for (const id of ids.slice(-CALLS)) if (!(await call(queue.handle('send', id)))) throw new Error('A call is wrong.')
+  return (performance.now() - began) / CALLS
+}
+
+function Row({ id }: { readonly id: string }) {
+  return createElement('p', null, useTask(queue, id).report?.reasonCode ?? 'loading')
+}
+
+function Outbox() {
+  const { tasks } = useTasks(queue, QUERY)
+  const rows = ids.slice(-ROWS).map((id) => createElement(Row, { key: id, id }))
+  return createElement('div', null, tasks.length || 'loading', rows)
 }
 
 window.listBench = {
   async fill(count) {
-    queue = (await Keeper.open({ ensemble: 'list' })).queue('outbox')
+    keeper = await Keeper.open({ ensemble: 'list' })
+    queue = keeper.queue('outbox')
     await queue.configure({ eachGroup: { ordered: true } })
     while (ids.length < count) {
-      const adding = Array.from({ length: GROUPS }, (_, n) =>
-        queue.add('send', { text: 'a change' }, { group: `doc ${n}` }),
+      const adding = Array.from({ length: ADDED_TOGETHER }, (_, n) =>
+        queue.add('send', { text: 'a change' }, { group: `doc ${n % GROUPS}` }),
       )
       ids.push(...(await Promise.all(adding)).map(({ id }) => id))
     }
   },
-  async run() {
-    const once = await measure(async () => {
+  async list() {
+    const listOnce = async () => {
       const tasks = []
       for await (const task of queue.tasks(QUERY)) tasks.push(task)
       return tasks
-    })
+    }
+    const first = await timeList('first list', listOnce)
+    const second = await timeList('second list', listOnce)
     const lists = queue.watchTasks(QUERY)
     const next = async () => (await lists.next()).value ?? []
-    const first = await measure(next)
-    const update = await measure(() =>
-      queue
-        .handle('send', ids.shift() ?? '')
-        .cancel()
-        .then(next),
-    )
+    await next()
+    const cancel = () => queue.handle('send', ids.shift() ?? '').cancel()
+    const update = await timeList('watchTasks after a cancel', () => cancel().then(next))
     await lists.return()
-    return { tasks: once, 'watchTasks, first list': first, 'watchTasks, after a cancel': update }
+    return { ...first, ...second, ...update }
+  },
+  async show() {
+    const element = document.body.appendChild(document.createElement('div'))
+    root = createRoot(element)
+    root.render(createElement(KeeperProvider, { keeper }, createElement(Outbox)))
+    while (!/^\d+(group-order)+$/.test(element.textContent ?? '')) await new Promise((next) => setTimeout(next, 50))
+  },
+  async call() {
+    root.unmount()
+    const report = await timeCalls(async (task) => (await task.report()).reasonCode === 'group-order')
+    return { 'report(), ms': report, 'delete(), ms': await timeCalls((task) => task.delete()) }
   },
 }
