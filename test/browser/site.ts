@@ -58,7 +58,7 @@ async function bundle(
   output: Rolldown.OutputOptions = {},
 ): Promise<Site> {
   const plugins = (): Plugin[] => (mutant === undefined ? [] : [mutating(mutant)])
-  const checks = { pluginTimings: false, ineffectiveDynamicImport: false }
+  const checks = { pluginTimings: false, ineffectiveDynamicImport: false, moduleLevelDirective: false }
   const built = await build({
     root: top,
     configFile: join(top, 'vite.config.ts'),
