@@ -17,6 +17,16 @@ async function answers(url: string, holds: string): Promise<void> {
   if (!text.includes(holds)) throw new Error(`${url} does not answer with ${holds}, but with: ${text.slice(0, 300)}`)
 }
 
+/** Sends a change as the outbox example does, to which the demo links. */
+async function servesTheOutbox(address: string): Promise<void> {
+  const post = (path: string, more: RequestInit = {}) =>
+    fetch(new URL(`/api/outbox/${path}`, address), { method: 'POST', ...more })
+  const { token } = await (await post('token?user=Work')).json()
+  const headers = { authorization: `Bearer ${token}`, 'idempotency-key': 'first' }
+  await post('changes', { headers, body: JSON.stringify({ doc: 'Budget', text: 'Ferry' }) })
+  await answers(new URL('/api/outbox/received?user=Work', address).href, 'Ferry')
+}
+
 /** What users of the package type. `install` is the first line of the README. */
 async function inAnApplication(install: string, folder: string): Promise<void> {
   mkdirSync(folder)
@@ -82,7 +92,9 @@ async function inAClone(start: string, folder: string): Promise<void> {
   const [buildDemo = ''] = blocksOf(TEST, 'docs/demo.md', 1)
   const demo = new Shell(start, folder)
   try {
-    await answers(await demo.prints(/The demo is at (\S+)/), 'Tabkeeper')
+    const address = await demo.prints(/The demo is at (\S+)/)
+    await answers(address, 'Tabkeeper')
+    await servesTheOutbox(address)
   } finally {
     await demo.close()
   }
