@@ -35,14 +35,14 @@ export async function withBrowserPool<T>(
     await network.delay(shape.roundTrip / 2, shape)
     const origin = await servePages(network, 'server', pages.directory)
     await serveSignal(network, 'server', 0, undefined, true, folder)
-    const tabs: Tab[] = []
-    for (const name of names) {
+    const open = async (name: string): Promise<Tab> => {
       const device = await startChromium(network, name, origin)
       devices.push(device)
-      const tab = await device.open()
-      await openKeeper(tab, { ...optionsOf('pool', signalUrl(network, 'server')), iceServers: [] })
-      tabs.push(tab)
+      return device.open()
     }
+    const tabs = await Promise.all(names.map(open))
+    for (const tab of tabs)
+      await openKeeper(tab, { ...optionsOf('pool', signalUrl(network, 'server')), iceServers: [] })
     return await use(tabs, network)
   } finally {
     await Promise.all(devices.map((device) => device.close()))

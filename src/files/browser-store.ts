@@ -1,4 +1,5 @@
 import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
+import { liveDatabases } from '../storage/forgotten.ts'
 import { freeSpace } from '../storage/room.ts'
 import { FolderStore } from './folder-store.ts'
 import type { HostParts } from './host.ts'
@@ -29,7 +30,7 @@ async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
 async function withAncestors(logReserve: () => number, ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
   const families = [ensemble, former].map(familyOf)
   // The third segment of a replica's database name is the id of its ensemble.
-  const held = (await indexedDB.databases()).map(({ name = '' }) => name.split('/')[2]).filter(isEnsembleId)
+  const held = (await liveDatabases()).map((name) => name.split('/')[2]).filter(isEnsembleId)
   const ids = new Set([ensemble, former, ...held.filter((id) => families.includes(familyOf(id)))])
   const stores = await Promise.all([...ids].map(storeOf))
   const [own] = stores as [FileStore]
