@@ -56,6 +56,7 @@ export class SendWindow {
   /** How many frames in a row have exceeded the target delay, and when the first of them arrived. */
   #lateFrames = 0
   #lateSince = 0
+  #sampledAt = 0
 
   get bytes(): number {
     return this.#bytes
@@ -67,10 +68,12 @@ export class SendWindow {
 
   /**
    * Returns the size for the next frame on a link with this minimum round-trip time. Each frame has
-   * a high fixed cost in CPU time, so a fast link gets larger ones, up to a quarter of the window.
+   * a high fixed cost in CPU time, so a fast link gets larger ones.
    */
   frameBytes(base: number | null): number {
-    const bytes = Math.floor(this.#bytes * Math.min(1 / 4, FRAME_MS / (base ?? 0)))
+    // A window must hold four frames. A very short round trip may also be only that to a page which
+    // bridges the channel, and then says nothing about the line.
+    const bytes = base === null || base < 4 * FRAME_MS ? 0 : Math.floor((this.#bytes * FRAME_MS) / base)
     return Math.min(LIMITS.fileFrameBytesMax, Math.max(LIMITS.frameBytesMax, bytes))
   }
 
@@ -87,6 +90,9 @@ export class SendWindow {
   sample({ base, delay, inFlight }: DelaySample, now: number): void {
     const target = targetDelay(base)
     this.#delay = Math.min(this.#delay, delay)
+    // A frame that was sent after the previous sample continues no run: the link was idle in between.
+    if (now - base - delay > this.#sampledAt) this.#lateFrames = 0
+    this.#sampledAt = now
     this.#lateFrames = delay > target ? this.#lateFrames + 1 : 0
     if (this.#lateFrames <= 1) this.#lateSince = now
     // Bytes are sent in whole frames, so a window grows from its own size if less than a frame of

@@ -33,6 +33,12 @@ test('a few late frames cost a window little, however often they come', () => {
   }
 })
 
+test('late frames with an idle link between them are no sign of a queue', () => {
+  const { window, take } = grown()
+  take(700, [100, 100])
+  expect(window.bytes).toBeGreaterThan(240 * KIB)
+})
+
 test.each([
   { link: 'is fast', everyMs: 10, frames: 18 },
   { link: 'has become slow', everyMs: 130, frames: 5 },
@@ -44,7 +50,7 @@ test.each([
 
 test('frames grow only on a link that is fast', () => {
   const { window, take } = grown()
-  expect(new SendWindow().frameBytes(1)).toBe(16 * KIB)
+  expect(window.frameBytes(1)).toBe(16 * KIB)
   expect(window.frameBytes(400)).toBe(16 * KIB)
   expect(window.frameBytes(BASE)).toBe(40.5 * KIB)
   take(BASE, [0, 0])
