@@ -22,10 +22,10 @@ const BUSY_BYTES = 32 * 1024
 const BACKLOG_SHARE = 1 / 3
 /**
  * A round is backlogged if this share of its acknowledgements find a backlog. Threads that wait for
- * a core cause one at up to 60 % of them, but they keep catching up, and a lossy connection does not.
+ * a core cause one at many of them, but they keep catching up, and a lossy connection does not.
  * A single lane runs empty more often, so a lower share suffices once loss has opened lanes.
  */
-const BACKLOGGED_ACKS = { main: 3 / 4, lanes: 1 / 2 }
+const BACKLOGGED_ACKS = { main: 4 / 5, lanes: 1 / 2 }
 /** A round of measurement covers at least so many busy milliseconds and acknowledgements. */
 const ROUND_MS = 400
 const ROUND_ACKS = 2

@@ -58,7 +58,7 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     'transport/striped-channel',
     'lanes-for-a-starved-cpu',
     'a backlog that keeps clearing opens lanes',
-    'main: 3 / 4',
+    'main: 4 / 5',
     'main: 1 / 2',
   ),
   broken(
