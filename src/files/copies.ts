@@ -43,8 +43,7 @@ export interface CopyParts {
 /** The first browser that fetches the file for its own use. A copy there costs no further bytes. */
 export interface Fetcher {
   browser?: string
-  /** Aborts when `browser` is set, and so ends a copy to another browser. */
-  readonly found: AbortController
+  onFound?: () => void
 }
 
 export const isSpare = (purpose: CopyPurpose | undefined): boolean => purpose !== undefined && purpose !== 'delivery'
@@ -77,10 +76,10 @@ const ROOM_SHARE = 0.1
 const SLOW_FACTOR = 4
 
 /**
- * Chooses the holder for a copy. In order of importance, it prefers a gateway, a browser that is
- * fetching the file, enough free space, one that will need the file, a link that is not slow, an
- * open one, and few copies in progress. Ties are broken round-robin, so that no single uplink has
- * to serve all files.
+ * Chooses the holder for a copy. In order of importance, it prefers a gateway, enough free space, a
+ * browser that is fetching the file and is not slow, one that will need it, a link that is not
+ * slow, an open one, and few copies in progress. Ties are broken round-robin, so that no single
+ * uplink has to serve all files.
  */
 function chooseHolder(holders: readonly Holder[], size: number, parts: CopyParts): Holder | undefined {
   const { links, prefer, fetcher } = parts
@@ -93,8 +92,8 @@ function chooseHolder(holders: readonly Holder[], size: number, parts: CopyParts
   const ranks = ({ browser, lasting, room }: Holder): readonly number[] =>
     [
       lasting,
-      browser === fetcher?.browser,
       Math.min(room * ROOM_SHARE, size),
+      browser === fetcher?.browser && !isSlow(browser),
       prefer?.includes(browser) === true,
       !isSlow(browser),
       linked.has(browser),
@@ -119,15 +118,20 @@ export async function copyElsewhere(file: FileKey, has: readonly string[], parts
     !asked.has(browser) && (purpose !== 'delivery' || lasting || prefer?.includes(browser) === true)
   for (;;) {
     if (signal.aborted) throw abortError(signal)
-    const others = await otherHolders(parts, has, file.size)
-    const holder = chooseHolder(others.filter(isEligible), file.size, parts)
+    const others = (await otherHolders(parts, has, file.size)).filter(isEligible)
+    const holder = chooseHolder(others, file.size, parts)
     if (holder === undefined) return null
     const { browser } = holder
     asked.add(browser)
     const link = await links.reach(holder, signal, within)
+    const moved = new AbortController()
+    const stop = AbortSignal.any([signal, moved.signal])
     // A single piece has already left when a fetcher asks for it.
-    const mayMove = fetcher && fetcher.browser === undefined && !holder.lasting && pieceCount(file.size) > 1
-    const stop = mayMove ? AbortSignal.any([signal, fetcher.found.signal]) : signal
+    if (fetcher && pieceCount(file.size) > 1) {
+      fetcher.onFound = () => {
+        if (chooseHolder(others, file.size, parts)?.browser === fetcher.browser) moved.abort()
+      }
+    }
     try {
       if (link === null) throw new KeeperError('ConnectionLoss')
       await unlessAborted(link.copy(file, { signal: stop, onProgress, within, isSpare: isSpare(purpose) }), stop)

@@ -65,6 +65,11 @@ interface CopyTerms {
   readonly isSpare: boolean
 }
 
+interface Spare extends SpareTransfer {
+  /** The progress messages since the peer last reported that it waits for the file. */
+  reports: number
+}
+
 const DROPPED: FileRefusal = { code: 'NoNode', message: 'The copy is not needed any more.', missing: 0 }
 
 interface PendingRequest {
@@ -111,7 +116,7 @@ export class FileLink {
   /** The number of copies that the peer was asked for, and has not answered. */
   copies = 0
   /** The spare ones among them, by file id. */
-  readonly #spares = new Map<string, SpareTransfer>()
+  readonly #spares = new Map<string, Spare>()
   readonly #link: ByteChannel
   readonly #parts: LinkParts
   readonly #out: FrameSender
@@ -171,18 +176,26 @@ export class FileLink {
    * other messages, and are refused once the signal has aborted.
    */
   async copy(file: FileKey, { signal, onProgress, within, isSpare }: CopyTerms): Promise<void> {
-    const spare: SpareTransfer = { state: 'yielding' }
+    const spare: Spare = { state: 'yielding', reports: 0 }
     const drop = (): void => {
       if (spare.state === 'wanted') return
       spare.state = 'dropped'
       for (const tag of this.#out.withdraw(spare)) this.#send({ kind: 'refusal', tag, why: DROPPED })
+    }
+    // While the peer waits for the file, a `wanted` follows each progress message.
+    const progressed = (bytes: number): void => {
+      if (++spare.reports > 1 && spare.state === 'wanted') {
+        spare.state = 'yielding'
+        if (signal.aborted) drop()
+      }
+      onProgress?.(bytes)
     }
     if (isSpare) this.#spares.set(file.id, spare)
     else this.#spares.delete(file.id)
     signal.addEventListener('abort', drop)
     this.copies++
     try {
-      await this.ask({ kind: 'keep', ...file }, onProgress, within)
+      await this.ask({ kind: 'keep', ...file }, progressed, within)
     } finally {
       this.copies--
       signal.removeEventListener('abort', drop)
@@ -268,7 +281,7 @@ export class FileLink {
       if (message.kind === 'answer' || message.kind === 'refusal') this.#late.delete(message.tag)
     } else if (message.kind === 'wanted') {
       const spare = this.#spares.get(asked.id)
-      if (spare !== undefined) spare.state = 'wanted'
+      if (spare !== undefined) Object.assign(spare, { state: 'wanted', reports: 0 })
       this.#parts.uplink.pump()
     } else if (message.kind === 'progress') {
       asked.progressAt = this.#now()

@@ -460,14 +460,17 @@ export class FileHost implements FileKeeper {
     if (best === undefined || (await links.reach(best, signal, BEST_SOURCE_WITHIN)) === null) holders.forEach(reach)
     // A tree helps only if the holder's line is the limit, and not a slow browser above this one.
     const leaveIfSlow = async (holder: FilePeer): Promise<void> => {
-      await sleep(clock, PATIENCE / 2, signal)
-      const link = await links.reach(holder, signal)
-      if (link === null || !(await transfer.isFasterFrom(link))) return
+      // Each comparison costs the holder a piece, so they become rare.
+      for (let wait = PATIENCE / 2; ; wait *= 4) {
+        await sleep(clock, wait, signal)
+        const link = await links.reach(holder, signal)
+        if (link !== null && (await transfer.isFasterFrom(link).catch(swallow(false)))) break
+      }
       first = []
       choose(holders)
       transfer.askAgain()
     }
-    // This only rejects if the holder does not answer, or the transfer is over.
+    // This only rejects when the transfer is over.
     if (parent && !holders.includes(parent)) leaveIfSlow(holders[0] as FilePeer).catch(swallow())
     for (;;) {
       choose([...first, ...holders])
@@ -487,13 +490,14 @@ export class FileHost implements FileKeeper {
     if (!from.isCopying(ask.id)) this.#spares.fetchedBy(ask.id, from.peer.browser)
     const arrived = await this.#transfers.get(ask.id)?.transfer.answer(ask)
     if (arrived) return arrived
-    const file = this.#served.get(ask.id) ?? (await (await this.#files()).find(ask.id))
+    const purpose = ask.kind === 'list' ? 'lookup' : undefined
+    const file = this.#served.get(ask.id) ?? (await (await this.#files()).find(ask.id, purpose))
     if (file === null) throw notHere()
+    if (ask.kind === 'list') return file.digests
     this.#served.delete(ask.id)
     this.#served.set(ask.id, file)
     const [oldest] = this.#served.keys()
     if (this.#served.size > SERVED_MAX && oldest !== undefined) this.#served.delete(oldest)
-    if (ask.kind === 'list') return file.digests
     try {
       return await file.read(ask.index)
     } catch (error) {

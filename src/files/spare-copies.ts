@@ -71,9 +71,9 @@ export class SpareCopies {
   /** Notes that a browser has requested the file for its own use. */
   fetchedBy(id: string, browser: string): void {
     const fetcher = this.#spares.get(id)?.fetcher
-    if (fetcher === undefined) return
-    fetcher.browser ??= browser
-    fetcher.found.abort()
+    if (fetcher === undefined || fetcher.browser !== undefined) return
+    fetcher.browser = browser
+    fetcher.onFound?.()
   }
 
   #start(file: FileKey, terms: SpareTerms): Spare {
@@ -84,7 +84,7 @@ export class SpareCopies {
     }
     // Each copy has a signal of its own, because thousands of listeners on one are slow.
     const signal = AbortSignal.any([this.#parts.signal])
-    const fetcher = { found: new AbortController() }
+    const fetcher: Fetcher = {}
     const parts = { ...terms, links, signal, onProgress, fetcher }
     const made = inSession((client) => this.#make(file, { ...parts, client })).finally(() =>
       this.#spares.delete(file.id),

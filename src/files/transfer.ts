@@ -69,7 +69,8 @@ const WAITS_AFTER = 2000
 export class Transfer {
   /** When the transfer started, or last received the list or a piece. */
   progressAt: number
-  readonly #beganAt: number
+  /** When the transfer began or last compared a source, and how many pieces it had then. */
+  #compared: { readonly at: number; readonly pieces: number }
   readonly #file: FileKey
   readonly #parts: TransferParts
   readonly #changed = new WakeSignal()
@@ -104,8 +105,8 @@ export class Transfer {
   constructor(file: FileKey, parts: TransferParts) {
     this.#file = file
     this.#parts = parts
-    this.#beganAt = parts.clock.now()
-    this.progressAt = this.#beganAt
+    this.progressAt = parts.clock.now()
+    this.#compared = { at: this.progressAt, pieces: 0 }
   }
 
   /** Makes the transfer reconsider its sources. Call it when there may be a better one. */
@@ -145,14 +146,17 @@ export class Transfer {
   }
 
   /**
-   * Resolves with true if `link` delivers a piece in less time than each one has taken so far. It
+   * Resolves with true if `link` delivers a piece in less time than each has taken lately. It
    * cannot do that if its uplink, or this browser's downlink, is already full.
    */
   async isFasterFrom(link: FileLink): Promise<boolean> {
     const { clock } = this.#parts
     const askedAt = clock.now()
     await link.ask({ kind: 'piece', id: this.#file.id, index: 0 })
-    return clock.now() - askedAt < (clock.now() - this.#beganAt) / (this.#here.size + 1)
+    const { at, pieces } = this.#compared
+    const now = clock.now()
+    this.#compared = { at: now, pieces: this.#here.size }
+    return now - askedAt < (now - at) / (this.#here.size - pieces + 1)
   }
 
   /** Stops waiting for the requested pieces, so that the best source is asked for them. */

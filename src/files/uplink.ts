@@ -268,7 +268,8 @@ export class FrameSender {
       this.#current = this.#answers.splice(Math.max(0, this.#answers.findIndex(isWanted)), 1)[0] as Answer
       this.#out.push(this.#current.bytes)
     }
-    const frame = this.#out.next(this.#window.frameBytes(this.base)) as Uint8Array
+    const bytesMax = Math.min(this.#window.frameBytes(this.base), this.#uplink.window.frameBytes(this.base))
+    const frame = this.#out.next(bytesMax) as Uint8Array
     const { length } = frame
     this.#hasSmall &&= this.#out.bytes > 0
     this.#sent += length

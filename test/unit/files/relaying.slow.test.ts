@@ -78,3 +78,12 @@ it('a spare copy moves to the browser that fetches the file', async () => {
   expect(copy?.browser).toBe('b3')
   expect(copiesSent()).toBeLessThan(1.1)
 })
+
+it('a spare copy yields again when its browser no longer waits for the file', async () => {
+  const { pool, spareCopy, fetch, copiesSent } = await open()
+  const stop = new AbortController()
+  pool.world.after(1000, null, () => stop.abort())
+  const aborted = fetch(1, 300, { signal: stop.signal }).catch(() => undefined)
+  await pool.until(Promise.all([spareCopy('b2'), aborted, fetch(2, 900)]))
+  expect(copiesSent()).toBeLessThan(1.4)
+})

@@ -113,8 +113,10 @@ test.each([
   ['before its copy', TODAY, TODAY],
   ['after its copy for a dispatcher of 0.6', RELEASE_0_6, TODAY],
   ['after its copy for a worker of 0.6', TODAY, RELEASE_0_6],
+  ['after its copy in a queue with limits', TODAY, TODAY],
 ])('a task that only another browser can run is written %s', async (when, dispatcher, worker) => {
   const { here, far, unblock } = await slowCopies(dispatcher, worker)
+  if (when.endsWith('limits')) await tabs.until(here.queue.configure({ concurrency: 2 }))
   await tabs.until(far.queue.worker({ read }))
   await tabs.pass(1000)
   const added = vi.fn()
