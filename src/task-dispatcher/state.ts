@@ -18,7 +18,7 @@ import type { Assign } from '../task-model/transitions.ts'
 import { AbsentFiles } from './absent-files.ts'
 import { assignToFree, prefetch } from './assignment.ts'
 import { Deadlines, type Ending } from './deadlines.ts'
-import { Forecast } from './forecast.ts'
+import { Forecast, type ForecastRun } from './forecast.ts'
 import { LeaseIndex } from './lease-index.ts'
 import { type MissingAt, missingFiles } from './missing-files.ts'
 import type { RateBook } from './rate-book.ts'
@@ -541,9 +541,10 @@ export class DispatcherState {
   timedOrders(): TimedOrders {
     const forecast = this.#forecast
     const stolen = this.#mayPlanAhead ? this.#stealing.search(this.#now) : null
+    const overdue = forecast.takeOverdue().filter((run) => run.state === 'asked' || !this.#isStaged(run))
     const asks: TaskLease[] = []
     const recalls: TaskLease[] = []
-    for (const run of new Set([...(stolen?.found ?? []), ...forecast.takeOverdue()])) {
+    for (const run of new Set([...(stolen?.found ?? []), ...overdue])) {
       // A lease with a speculative run stays, because deleting it would abort that run too.
       if (this.speculations.has(run.lease.id)) continue
       // COMPAT(0.6): Its workers cannot be asked. Remove `stages` here when 0.6 is refused.
@@ -569,6 +570,20 @@ export class DispatcherState {
           this.#reconsiderAt > this.#now ? this.#reconsiderAt : null,
         ) ?? 0,
     }
+  }
+
+  /** True if the worker of a prefetched lease fetches files for it, which may take any time. */
+  #isStaged({ lease: { wid, id }, bytes }: ForecastRun): boolean {
+    const task = this.#tasks.get(id)
+    const worker = this.#workers.get(wid)
+    if (task === null || worker === undefined || !this.#forecast.lineOf(wid)?.record.stages) return false
+    const { input, shared } = this.#missing(task)(worker)
+    return bytes + input + shared > 0
+  }
+
+  /** Reports that an order of `asks` was not committed. */
+  notAsked(lease: TaskLease): void {
+    this.#forecast.notAsked(lease)
   }
 
   /** A prefetched task counts as waiting until it starts. */

@@ -1,4 +1,3 @@
-import { timeAt } from '../task-model/records/worker-record.ts'
 import type { TaskFacts } from '../task-model/task-facts.ts'
 import { canDo } from './choose-worker.ts'
 import { deliveringAt, type Forecast, type ForecastRun, type Timeline } from './forecast.ts'
@@ -82,7 +81,7 @@ export class Stealing {
       // The time for a transfer that the thief has never made is unknown.
       if ((input > 0 && pace.fetch === 0) || (shared > 0 && thief.jobs.lacks(task.job))) continue
       // The request and the return take one lag of the holder, and the new lease one of the thief.
-      const time = forecast.paceOf(lease.wid).lag + 2 * pace.lag + timeAt(pace, input > 0)
+      const time = forecast.paceOf(lease.wid).lag + 2 * pace.lag + forecast.timeFor(wid, input)
       if (time < endsIn && taken.filter((other) => other === wid).length < thief.slots - thief.used) return wid
     }
     return undefined

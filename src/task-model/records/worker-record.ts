@@ -76,9 +76,8 @@ export interface WorkerPace {
   readonly deliver: number
 }
 
-/** The time of a whole run at this pace, with or without a fetch. */
-export const timeAt = ({ duration, fetch, deliver }: WorkerPace, isFetching = true): number =>
-  duration + deliver + (isFetching ? fetch : 0)
+/** The time of a whole run at this pace. */
+export const timeAt = ({ duration, fetch, deliver }: WorkerPace): number => fetch + duration + deliver
 
 /** The longest time for which a prefetched task waits for a slot, in milliseconds. */
 export const PREFETCH_WAIT_MAX = 1000

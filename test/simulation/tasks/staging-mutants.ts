@@ -44,9 +44,9 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
   staging(
     'staged-has-a-timer',
     'a staged lease is taken back during its fetch',
-    'task-dispatcher/forecast',
-    "if (state === 'prefetched') this.#timed",
-    "if (state !== 'started') this.#timed",
+    'task-dispatcher/state',
+    '!this.#isStaged(run)',
+    'true',
   ),
   staging(
     'fetched-in-vain',
@@ -171,7 +171,7 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
     'transfers-uncounted',
     "the tail rule counts only a worker's handler",
     'task-dispatcher/tail',
-    'timeAt(line.pace, missingAt(worker).input > 0)',
+    'this.#forecast.timeFor(worker.wid, missingAt(worker).input)',
     'line.pace.duration',
   ),
   forecast(
@@ -180,6 +180,27 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
     'task-dispatcher/tail',
     'worker.used * Math.max(0, deliver - lag)',
     '0',
+  ),
+  forecast(
+    'size-ignored',
+    'a large input seems to arrive as fast as the usual ones',
+    'task-dispatcher/forecast',
+    'Math.max(1, bytes / usual)',
+    '1',
+  ),
+  forecast(
+    'staged-forever',
+    'a worker that cannot start a staged task gets it staged again',
+    'task-dispatcher/assignment',
+    '&& !line.hasRefused',
+    '',
+  ),
+  forecast(
+    'refused-ask-counts',
+    'a recall follows a request that was not committed',
+    'task-dispatcher/forecast',
+    "if (run !== undefined) run.state = 'prefetched'",
+    '',
   ),
   forecast(
     'old-deliveries-uncounted',

@@ -1,9 +1,10 @@
 // What the dispatcher concludes from the pace of its workers.
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { fromUtf8 } from '../../../src/base/bytes.ts'
 import { Forecast, type ForecastRun } from '../../../src/task-dispatcher/forecast.ts'
 import { DispatcherState } from '../../../src/task-dispatcher/state.ts'
 import { decodeWorker, encodeWorker, type WorkerPace } from '../../../src/task-model/records/worker-record.ts'
+import type { TaskFacts } from '../../../src/task-model/task-facts.ts'
 import { PaceMeter } from '../../../src/task-worker/pace-meter.ts'
 import { newFacts } from './task-facts.ts'
 
@@ -33,13 +34,13 @@ test('a run that delivers its result has no slot, but only a few results may pil
 
 test('a worker fetches for one task more than it has slots, or for more if their files are small', () => {
   const pace = { ...PACE, fetch: 5000 }
-  expect(dueAt(pace, ['started'], ['staged', 3 * MB])).toBeLessThan(NEVER)
-  expect(dueAt(pace, ['started'], ['staged', 3 * MB], ['staged', 3 * MB])).toBe(NEVER)
-  expect(dueAt(pace, ['started'], ['staged', 1000], ['staged', 1000])).toBeLessThan(NEVER)
+  expect(dueAt(pace, ['started'], ['prefetched', 3 * MB])).toBeLessThan(NEVER)
+  expect(dueAt(pace, ['started'], ['prefetched', 3 * MB], ['prefetched', 3 * MB])).toBe(NEVER)
+  expect(dueAt(pace, ['started'], ['prefetched', 1000], ['prefetched', 1000])).toBeLessThan(NEVER)
 })
 
 test('a new worker gets a second lease when its first staged one starts, and no third', () => {
-  expect(dueAt(undefined, ['staged', MB])).toBe(NEVER)
+  expect(dueAt(undefined, ['prefetched', MB])).toBe(NEVER)
   expect(dueAt(undefined, ['started', MB])).toBe(0)
   expect(dueAt(undefined, ['started', MB], ['started', MB])).toBe(NEVER)
   expect(dueAt(undefined, ['started'])).toBe(NEVER)
@@ -78,6 +79,52 @@ test('a worker gets none of the last tasks while earlier results would hold it u
   state.worker('slow', { ...WORKER, slots: 4, pace: { ...PACE, deliver: 3000 } }, 0)
   for (let at = 1; at <= 5; at++) state.record(newFacts(`t${at}`, at))
   expect(state.orders(0).assigns.filter(({ wid }) => wid === 'slow')).toHaveLength(2)
+})
+
+test('an unusually large input takes longer to fetch, until such inputs are usual', () => {
+  const forecast = new Forecast()
+  const lease = { wid: 'w', id: 't', attempt: 0 }
+  forecast.worker('w', { ...WORKER, pace: { ...PACE, fetch: 300 } })
+  expect([0, 1000, 200 * 2 ** 20].map((bytes) => forecast.timeFor('w', bytes))).toEqual([1100, 1400, 31_100])
+  forecast.leased(lease, 'prefetched', 200 * 2 ** 20)
+  forecast.started(lease)
+  expect(forecast.timeFor('w', 200 * 2 ** 20)).toBe(1400)
+})
+
+describe('a prefetched lease that a new dispatcher finds', () => {
+  const lease = { wid: 'w', id: 't', attempt: 0 }
+  function load(files?: TaskFacts['files']) {
+    const state = new DispatcherState(null, true)
+    state.lease(lease, true)
+    state.worker('w', WORKER, 0)
+    state.record({ ...newFacts('t', 1), files, mayPrefetch: true })
+    const ordersAt = (now: number): number[] => {
+      state.tick(now)
+      const { asks, recalls } = state.timedOrders()
+      return [asks.length, recalls.length]
+    }
+    return { state, ordersAt }
+  }
+
+  test('stays while its worker fetches', () => {
+    expect(load([{ id: 'f', size: MB }]).ordersAt(60_000)).toEqual([0, 0])
+  })
+
+  test('is recalled only after a request that was committed', () => {
+    const { state, ordersAt } = load()
+    expect(ordersAt(2000)).toEqual([1, 0])
+    state.notAsked(lease)
+    expect(ordersAt(4000)).toEqual([1, 0])
+    expect(ordersAt(6000)).toEqual([0, 1])
+  })
+
+  test('is followed by a regular one if its worker has returned it unasked', () => {
+    const files = [{ id: 'f', size: MB }]
+    const { state } = load(files)
+    state.leaseGone(lease)
+    state.record({ ...newFacts('t', 1), files, mayPrefetch: true, attempt: 1, version: 1 })
+    expect(state.orders(0).assigns).toMatchObject([{ wid: 'w', isPrefetched: false }])
+  })
 })
 
 test('of two free workers, the one with the better pace gets a task', () => {

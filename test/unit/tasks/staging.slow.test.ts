@@ -195,6 +195,14 @@ test("a guest's task is running from the time when the guest starts it", async (
   expect(await until(task.state())).toBe('running')
 })
 
+test.each(['phone', 'guest'])('the transfer to a %s uses none of the timeout, also in a slot', async (slow) => {
+  const { work, invite, add, until } = await open()
+  await (slow === 'phone' ? work('phone') : invite(2))
+  // Such a task is not prefetched.
+  const task = await add({ ms: 100, file: photo() }, { maxCrashes: 0, timeout: 1000 })
+  expect(await until(task.result())).toBe(slow)
+})
+
 test('a task goes to a free worker whose browser holds its file', async () => {
   const { work, add, pass, leasesOf } = await open({}, { mbit: 50 })
   const laptop = await work('laptop')
