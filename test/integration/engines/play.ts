@@ -15,6 +15,8 @@ export interface Page {
    * Stops the tab's process for so many milliseconds, as systems do with apps that nobody looks at.
    */
   sleep(ms: number): Promise<void>
+  /** Does the same while `act` runs. */
+  sleepDuring<R>(act: () => Promise<R>): Promise<R>
   /** Runs a function in the page like `do`, and kills the tab's process as soon as it has ended. */
   crashAfter<R>(run: (keeper: Keeper) => R): Promise<Awaited<R>>
   close(): Promise<void>
@@ -88,11 +90,11 @@ export class Play {
         await tab.back()
         await tab.run('opened')
       },
-      async sleep(ms) {
+      sleep: (ms) => page.sleepDuring(() => new Promise((resolve) => setTimeout(resolve, ms))),
+      async sleepDuring(act) {
         const pid = await processOf(tab)
         process.kill(pid, 'SIGSTOP')
-        await new Promise((resolve) => setTimeout(resolve, ms))
-        process.kill(pid, 'SIGCONT')
+        return act().finally(() => process.kill(pid, 'SIGCONT'))
       },
       crashAfter: async (run) => {
         const pid = await processOf(tab)

@@ -312,6 +312,41 @@ export const STORIES: Readonly<Record<string, Story>> = {
     equal(await read(one, '/awake'), 'again')
   },
 
+  async 'Beside a sleeping tab, another one reads its data and signs out'(play) {
+    const [asleep, awake] = await play.pages(2)
+    const options = { ensemble: 'signed-out', voters: 1, offline: true } as const
+    const id = await asleep.do(
+      async (_, library, terms) => {
+        const own: Keeper = await (await import(library)).Keeper.open(terms)
+        await own.queue('notes').add('save', new Blob(['a file']))
+        await own.cell('note').set('private')
+        // A write records that the earlier ones are committed.
+        await own.create('/later')
+        return (await own.inspect()).ensembleId as string
+      },
+      'tabkeeper',
+      options,
+    )
+    const signOut = () =>
+      awake.do(
+        async (_, library, terms) => {
+          const { Keeper } = await import(library)
+          const read = async () => (await (await Keeper.open(terms)).cell('note').get())?.value ?? 'nothing'
+          const before = await read()
+          await Keeper.forget({ ensemble: terms.ensemble, force: true })
+          return [before, await read()].join()
+        },
+        'tabkeeper',
+        options,
+      )
+    equal(await asleep.sleepDuring(signOut), 'private,nothing')
+    await awake.do(async (_, ensemble) => {
+      while ((await indexedDB.databases()).some(({ name }) => name?.includes(ensemble)))
+        await new Promise((resolve) => setTimeout(resolve, 250))
+    }, id)
+    return 'yes'
+  },
+
   async 'Another browser joins'(play) {
     const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
     try {
