@@ -234,7 +234,8 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    *
    * The deletion is atomic: after an interruption, pages find either all of the data or none. If a
    * frozen tab keeps some of it on the disk, the call resolves with a warning in the console. No
-   * page opens that data, and it is deleted as soon as possible.
+   * page opens that data, and it is deleted as soon as possible. Only on a completely full disk
+   * can the call fail after it has deleted a part; repeat it then.
    *
    * If this page has had the ensemble open, `ensemble` is the only option needed. Otherwise pass
    * the options of `open`.

@@ -142,7 +142,7 @@ async function deleteLogs(name: string, ensemble: EnsembleId, logs: readonly Ide
 async function deleteRest(name: string, ensemble: EnsembleId, logs: readonly Identity[]): Promise<void> {
   const isInUse = (await dataAt(databasePrefix(name) + ensemble)).length > 0
   const journals = async (): Promise<Identity[]> => {
-    const all = await answered(journalsOf(ensemble)).catch(swallow([]))
+    const all = await answered(journalsOf(ensemble).catch(swallow([])))
     return all.filter(({ replica }) => !isInUse || logs.some((log) => log.replica === replica))
   }
   for (const journal of await journals()) await OPFS.remove(journal)
@@ -155,10 +155,10 @@ async function deleteRest(name: string, ensemble: EnsembleId, logs: readonly Ide
   for (const log of logs) await deleteDatabase(indexedDB, recordOf(name, log))
 }
 
-/** Deletes an ensemble's files in the OPFS. Rejects if some remain, because they are open. */
+/** Deletes an ensemble's files in the OPFS. Rejects if some may remain. */
 async function removeFolder(ensemble: EnsembleId): Promise<void> {
   // Without an origin private file system, as in a private window, the files are in IndexedDB.
-  const top = await answered(root()).catch(swallow())
+  const top = await answered(root().catch(swallow()))
   if (top === undefined) return
   try {
     const all = await top.getDirectoryHandle(FILES)

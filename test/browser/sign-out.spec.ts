@@ -277,6 +277,24 @@ test('a group stays forgotten if the browser is killed before it has saved local
   await expectEmpty(tab, user, await visit(tab))
 })
 
+test('the user signs out although localStorage is full', async ({ tabs }) => {
+  const [page] = await tabs(1)
+  const note = await page?.evaluate(async () => {
+    const { Keeper } = window.tabkeeper
+    await (await Keeper.open({ ensemble: 'notes' })).cell('note').set('private')
+    for (let size = 2 ** 23, key = 0; size >= 1; ) {
+      try {
+        localStorage.setItem(String(key++), 'x'.repeat(size))
+      } catch {
+        size /= 2
+      }
+    }
+    await Keeper.forget({ ensemble: 'notes', force: true })
+    return (await (await Keeper.open({ ensemble: 'notes' })).cell('note').get())?.value ?? 'nothing'
+  })
+  expect(note).toBe('nothing')
+})
+
 test('the user signs out although the disk is full', async () => {
   const first = await puppets.open()
   const user = await visit(first)

@@ -17,10 +17,15 @@ interface Waiting {
   readonly onNotice?: ((notice: KeeperEvents['notice']) => void) | undefined
 }
 
-/** Drops the group's secret first, because a page may reopen as soon as its keeper has closed. */
-export async function signOut(name: string): Promise<void> {
+/**
+ * Drops the group's secret, and then closes the keepers, whose pages may reopen immediately. Does
+ * nothing and resolves with false if no `forget` is unsealed, because both may be new by then.
+ */
+export async function signOut(name: string): Promise<boolean> {
+  if ((await unsealedRecords(name)).length === 0) return false
   await forgetGroup(name)
   askOthersToEnd(name, null)
+  return true
 }
 
 /**
@@ -30,13 +35,11 @@ export async function signOut(name: string): Promise<void> {
 export async function sealIfForgotten(name: string, { signal, onNotice }: Waiting = {}): Promise<void> {
   // If the page may not use storage, `Keeper.open` reports that.
   if ((await unsealedRecords(name).catch(swallow([]))).length === 0) return
-  const message = `This page waits until "${name}" is deleted after a sign-out. If that lasts, close this site's other tabs: one may be frozen.`
+  const message = `This page waits for a sign-out from "${name}". If that lasts, close this site's other tabs.`
   const late = setTimeout(() => attempt(() => onNotice?.({ code: 'Starting', message })), LATE)
   try {
     await navigator.locks.request(bootstrapLock(name), signal ? { signal } : {}, async () => {
-      if ((await unsealedRecords(name)).length === 0) return
-      await signOut(name)
-      await sealForget(name)
+      if (await signOut(name)) await sealForget(name)
     })
   } catch (error) {
     throw signal?.aborted ? abortedBySignal(signal) : error

@@ -14,7 +14,7 @@ import { storageFailed } from '../../storage/database.ts'
 import { answered } from '../../storage/journal-files.ts'
 import { bootstrapLock } from '../../storage/names.ts'
 import type { KeeperOpenOptions } from '../api.ts'
-import { isRemembered } from '../joining/remembered-groups.ts'
+import { forgetGroup, isRemembered } from '../joining/remembered-groups.ts'
 import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere, usesServers } from '../options.ts'
 import { wait } from '../page/clock.ts'
@@ -85,7 +85,9 @@ export async function deleteData(name: string): Promise<void> {
   // A full disk may have no room for the record. The data is then deleted without a commit point,
   // and the call rejects if that fails.
   const isCommitted = await commitForget(name).then(() => true, swallow(false))
-  await signOut(name)
+  // The lock keeps other pages from sealing meanwhile, but a frozen holder must not delay this.
+  if (isCommitted) await navigator.locks.request(bootstrapLock(name), { ifAvailable: true }, () => signOut(name))
+  else askOthersToEnd(name, null)
   // The other pages get time to end their sessions, before the deletion stops their replicas.
   const patience = (await untilOthersEnd(ensembles, null)) ? DELETE_MAX : DELETE_BLOCKED_MAX
   if (!isCommitted) {
@@ -95,6 +97,8 @@ export async function deleteData(name: string): Promise<void> {
       .catch((error: unknown) => {
         throw storageFailed(`"${name}" could not be deleted (${error}): close this site's other tabs.`, error)
       })
+    // The group goes last, so that the application can repeat a call that has failed.
+    await forgetGroup(name)
   }
   try {
     await sealIfForgotten(name, { signal: AbortSignal.timeout(patience) })
@@ -103,7 +107,7 @@ export async function deleteData(name: string): Promise<void> {
     swallow()(error)
     resumeForgetting()
     warn(
-      `"${name}" is forgotten, and no page can open its data. But some of it is still on the disk, probably because a frozen tab has it open. It is deleted when that tab wakes or closes, or at the next Keeper.open.`,
+      `"${name}" is forgotten, but some of its data is still on the disk. It is deleted once no frozen tab has it open.`,
     )
   }
 }

@@ -20,8 +20,12 @@ export function askOthersToEnd(ensemble: string, asking: Keeper | null): void {
   const [key, newValue] = [keyOf(ensemble), String(asking?.sessionId ?? Date.now())]
   // Dispatch the event here by hand, because browsers fire it only in the other pages.
   dispatchEvent(new StorageEvent('storage', { key, newValue }))
-  localStorage.setItem(key, newValue)
-  localStorage.removeItem(key)
+  try {
+    localStorage.setItem(key, newValue)
+    localStorage.removeItem(key)
+  } catch {
+    // localStorage is full or forbidden. The other keepers then end when their logs are deleted.
+  }
 }
 
 /**

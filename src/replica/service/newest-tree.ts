@@ -63,8 +63,8 @@ export class NewestTree {
   readonly #parts: NewestTreeParts
   /** The tree that was built from another log, and that log's head at the time. */
   #other: { readonly log: Log; readonly tree: Tree } | null = null
-  /** True if the own log has a history that the ensemble has given up. */
-  #isOwnSetAside = false
+  /** True if the own log is forgotten or replaced, or has a history that was set aside. */
+  #isOwnHidden = false
   #isServing = false
   #isClosed = false
   /** The latest look at the logs, and the times between which it need not be repeated. */
@@ -84,7 +84,7 @@ export class NewestTree {
     this.#isServing = serving
     if (!serving) return
     this.#other = null
-    this.#isOwnSetAside = false
+    this.#isOwnHidden = false
     this.#loads.clear()
     this.#fresh = { from: 0, until: 0 }
   }
@@ -102,12 +102,12 @@ export class NewestTree {
     if (!this.#isServing && !this.#isClosed) await this.#refresh()
     const other = this.#other?.tree
     const tree = other !== undefined && other.applied > this.#ownZxid ? other : this.#parts.own
-    const hasData = !this.#isClosed && tree.applied >= FIRST_DATA
+    const hasData = !this.#isClosed && Math.max(this.#ownZxid, other?.applied ?? 0) >= FIRST_DATA
     return packets.map((packet) => (hasData ? (tree.answerOffline?.(packet) ?? null) : null))
   }
 
   get #ownZxid(): number {
-    return this.#isOwnSetAside ? 0 : this.#parts.own.applied
+    return this.#isOwnHidden ? 0 : this.#parts.own.applied
   }
 
   #refresh(): Promise<void> {
@@ -129,10 +129,14 @@ export class NewestTree {
     const { name, self, databases, journals, newServer } = this.#parts
     const own = databaseName(name, self)
     const logs = await this.#readableLogs()
-    if (logs === null) this.#other = null
-    if (logs === null || this.#isServing) return
+    if (this.#isServing) return
+    if (logs === null) {
+      this.#isOwnHidden = true
+      this.#other = null
+      return
+    }
     const isValid = (log: Log): boolean => !logs.some((other) => isSetAside(log, other))
-    this.#isOwnSetAside = logs.some((log) => log.database === own && !isValid(log))
+    this.#isOwnHidden = logs.some((log) => log.database === own && !isValid(log))
     if (this.#other !== null && !isValid(this.#other.log)) this.#other = null
     const others = logs.filter((log) => log.database !== own && isValid(log))
     for (const log of others.sort((a, b) => b.committed - a.committed)) {

@@ -167,3 +167,18 @@ test('reads no other log while one that was set aside is still empty', async () 
   await create(`${nameOf(own)}/aside`)
   expect(await reader(own).zxid()).toBeNull()
 })
+
+test.each(['forgotten', 'replaced', 'set aside'])('does not read its own data if that is %s', async (fate) => {
+  const { claim, nameOf, reader, create } = tabs()
+  const [first, other] = [await claim(), await claim()]
+  const { ensemble } = first.recovered
+  await append(first, 0, 9, 9)
+  await Promise.all([first.release(), other.release()])
+  const own = await claim()
+  const { zxid } = reader(own)
+  expect(await zxid()).toBe(at(9))
+  await own.release()
+  if (fate === 'replaced') await claim({ ensemble, fork: begin })
+  else await create(fate === 'forgotten' ? `${nameOf(own)}/forgotten` : `${nameOf(other)}/aside`)
+  expect(await zxid()).toBeNull()
+})
