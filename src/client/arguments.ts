@@ -154,6 +154,12 @@ export function checkIceOption(servers: unknown): void {
 export const isSignal = (signal: AbortSignal | undefined): boolean =>
   signal === undefined || typeof signal?.addEventListener === 'function'
 
+/** Returns the option `signal`. Throws BadArguments unless it is an AbortSignal or undefined. */
+export function checkSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
+  if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
+  return signal
+}
+
 /**
  * Returns a node's data as bytes, or null for no data. Throws BadArguments, also for undefined,
  * because the caller may have forgotten the argument.

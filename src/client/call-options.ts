@@ -1,14 +1,16 @@
 // The options that the client's methods accept, for `checkOptions`. Each key is a valid option, and
 // its value lists wrong names that callers may try, for the "did you mean …?" warning.
 import type { CallOptions, CreateOptions, Op, ReadOptions, VersionOptions } from './api.ts'
-import { isSignal, refuse } from './arguments.ts'
+import { checkSignal } from './arguments.ts'
 import { checkOptions, type WrongNames } from './known-options.ts'
+import type { CheckNames } from './options.ts'
+import type { StreamOptions } from './watches.ts'
 
 export const CALL_OPTIONS: WrongNames<CallOptions> = { signal: 'abort abortSignal' }
-export const READ_OPTIONS: WrongNames<ReadOptions> = { watch: 'watcher onChange listener', ...CALL_OPTIONS }
+const READ_OPTIONS: WrongNames<ReadOptions> = { watch: 'watcher onChange listener', ...CALL_OPTIONS }
 const CONDITION = { version: 'expectedVersion', ifVersion: 'ifMatch' }
 export const VERSION_OPTIONS: WrongNames<VersionOptions> = { ...CONDITION, ...CALL_OPTIONS }
-export const CREATE_OPTIONS: WrongNames<CreateOptions> = {
+const CREATE_OPTIONS: WrongNames<CreateOptions> = {
   mode: 'type flags createMode ephemeral sequential',
   acl: 'acls permissions',
   ttl: 'expires timeToLive',
@@ -17,15 +19,36 @@ export const CREATE_OPTIONS: WrongNames<CreateOptions> = {
   ...CALL_OPTIONS,
 }
 
+const STREAM_OPTIONS: WrongNames<StreamOptions> = {
+  recursive: 'deep subtree',
+  ...CALL_OPTIONS,
+  lasting: '',
+  listener: '',
+}
+
 type OptionsOf<K extends Op['op']> = WrongNames<Extract<Op, { readonly op: K }>>
 const { signal: _, parents: __, ifMissing: ___, ...NODE_OPTIONS } = CREATE_OPTIONS
 const CHANGE_OPTIONS = { op: 'type kind', path: 'node', ...CONDITION }
 /** The keys of each operation of a `multi`. */
-export const OP_OPTIONS: { readonly [K in Op['op']]: OptionsOf<K> } = {
+const OP_OPTIONS: { readonly [K in Op['op']]: OptionsOf<K> } = {
   create: { op: 'type kind', path: 'node', data: 'value', ...NODE_OPTIONS },
   delete: CHANGE_OPTIONS,
   setData: { ...CHANGE_OPTIONS, data: 'value' },
   check: CHANGE_OPTIONS,
+}
+
+const TABLES = {
+  call: CALL_OPTIONS,
+  read: READ_OPTIONS,
+  version: VERSION_OPTIONS,
+  create: CREATE_OPTIONS,
+  stream: STREAM_OPTIONS,
+}
+
+/** The checks of option names for the clients that applications call. */
+export const CHECK_NAMES: CheckNames = {
+  options: (options, kind) => checkOptions<object>(options, TABLES[kind]),
+  op: (op, path) => Object.hasOwn(OP_OPTIONS, op.op) && checkOptions<object>(op, OP_OPTIONS[op.op], path),
 }
 
 /**
@@ -33,7 +56,5 @@ export const OP_OPTIONS: { readonly [K in Op['op']]: OptionsOf<K> } = {
  * BadArguments.
  */
 export function signalOf(options: CallOptions): AbortSignal | undefined {
-  const { signal } = checkOptions(options, CALL_OPTIONS)
-  if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
-  return signal
+  return checkSignal(checkOptions(options, CALL_OPTIONS).signal)
 }

@@ -20,20 +20,17 @@ import type {
   WatchNotice,
   ZnodeClient,
 } from './api.ts'
-import { checkAcl, checkData, checkPath, checkVersion, refuse, showAcl } from './arguments.ts'
-import { READ_OPTIONS, signalOf, VERSION_OPTIONS } from './call-options.ts'
+import { checkAcl, checkData, checkObject, checkPath, checkSignal, checkVersion, refuse, showAcl } from './arguments.ts'
 import { Chroot } from './chroot.ts'
 import { type Created, checkIfMissing, createIfMissing, createNode } from './create.ts'
 import type { Connector } from './frame-pipe.ts'
 import type { KeyAuth, KeyPair } from './key-auth.ts'
-import { checkOptions } from './known-options.ts'
-import type { ClientOptions } from './options.ts'
+import type { CheckNames, ClientOptions, OptionsKind } from './options.ts'
 import { failure, Requests } from './requests.ts'
 import { Session } from './session.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
 import { checkDeletePath, multiOps, multiReadOps, multiReadResults, multiResults } from './transactions.ts'
-import type { RemovedKind, WatchMode } from './watch-registry.ts'
-import { type RemoveWatchesOptions, type StreamOptions, Watches, type WatchListener } from './watches.ts'
+import { type StreamOptions, Watches } from './watches.ts'
 
 export type { ClientOptions } from './options.ts'
 
@@ -56,6 +53,7 @@ export class Client implements ZnodeClient {
    */
   readonly #keys: Set<KeyPair>
   readonly #keyAuth: KeyAuth | undefined
+  readonly #checkNames: CheckNames | undefined
   #closing: Promise<void> | null = null
 
   /**
@@ -84,6 +82,7 @@ export class Client implements ZnodeClient {
     const coexist = (): boolean => this.#session.watchesCoexist
     this.#keys = previous === undefined ? new Set() : previous.#keys
     this.#keyAuth = options.keyAuth
+    this.#checkNames = options.checkNames
     this.#watches =
       previous === undefined
         ? new Watches(this.#requests, this.#chroot, onError, coexist)
@@ -98,7 +97,7 @@ export class Client implements ZnodeClient {
       prove: (id, password) => Promise.all([...this.#keys].map((pair) => this.#prove(pair, id, password))),
       event: (event, zxid) => this.#watches.onEvent(event, zxid),
       plain: options.plain ?? false,
-      askOffline: options.askOffline,
+      offlineReads: options.offlineReads,
       watchesOffline: options.watchesOffline ?? false,
       rewatch: (since, resumes) => this.#watches.rewatch(since, resumes),
       resumed: (all) => this.#watches.interrupted(all ? 'resumed' : 'resync', this.lastZxid),
@@ -106,6 +105,10 @@ export class Client implements ZnodeClient {
     })
   }
 
+  /** For the functions in callback-watches.ts. */
+  get watches(): Watches {
+    return this.#watches
+  }
   get state(): ClientState {
     return this.#session.state
   }
@@ -142,19 +145,31 @@ export class Client implements ZnodeClient {
     return this.#requests.mayOwnNodes
   }
 
+  /** Returns the options. Throws BadArguments unless they are an object. */
+  #checked<T extends object>(options: T, kind: OptionsKind): T {
+    checkObject(options, 'options')
+    this.#checkNames?.options(options, kind)
+    return options
+  }
+
+  #signalOf(options: CallOptions): AbortSignal | undefined {
+    return checkSignal(this.#checked(options, 'call').signal)
+  }
+
   onState(listener: (change: StateChange) => void, options: { readonly signal?: AbortSignal } = {}): void {
-    this.#listeners.add(listener, signalOf(options))
+    this.#listeners.add(listener, this.#signalOf(options))
   }
 
   /** Resolves when the client is connected. Rejects if the session ends first, or with Aborted. */
   connected(options: CallOptions = {}): Promise<void> {
-    return this.#listeners.connected(this.state, signalOf(options))
+    return this.#listeners.connected(this.state, this.#signalOf(options))
   }
 
   async create(path: string, data?: Data, options: CreateOptions = {}): Promise<Created> {
     const create = (): Promise<Created> => createNode(this.#requests, this.#chroot, path, data, options)
-    if (!checkIfMissing(options)) return create()
-    const { signal } = options
+    const ifMissing = checkIfMissing(options)
+    const { signal } = this.#checked(options, 'create')
+    if (!ifMissing) return create()
     return createIfMissing(path, create, () => this.exists(path, signal === undefined ? {} : { signal }))
   }
 
@@ -163,7 +178,7 @@ export class Client implements ZnodeClient {
     const request = {
       kind: 'delete',
       path: this.#chroot.absolute(path),
-      version: checkVersion(checkOptions(options, VERSION_OPTIONS)),
+      version: checkVersion(this.#checked(options, 'version')),
     } as const
     return this.#requests.ask(request, { path, signal: options.signal, write: true, read: () => undefined })
   }
@@ -217,7 +232,7 @@ export class Client implements ZnodeClient {
   #armRead(path: string, options: ReadOptions) {
     checkPath(path)
     const at = this.#chroot.absolute(path)
-    return { at, ...this.#watches.arm(at, checkOptions(options, READ_OPTIONS).watch) }
+    return { at, ...this.#watches.arm(at, this.#checked(options, 'read').watch) }
   }
 
   async setData(path: string, data: Data, options: VersionOptions = {}): Promise<Stat> {
@@ -226,7 +241,7 @@ export class Client implements ZnodeClient {
       kind: 'setData',
       path: this.#chroot.absolute(path),
       data: checkData(data),
-      version: checkVersion(checkOptions(options, VERSION_OPTIONS)),
+      version: checkVersion(this.#checked(options, 'version')),
     } as const
     return this.#requests.ask(request, { path, signal: options.signal, write: true, read: statOf })
   }
@@ -258,7 +273,7 @@ export class Client implements ZnodeClient {
     const request = { kind: 'getACL', path: this.#chroot.absolute(path) } as const
     return this.#requests.ask(request, {
       path,
-      signal: signalOf(options),
+      signal: this.#signalOf(options),
       read: ({ acl, stat }) => ({ acl: showAcl(acl), stat }),
     })
   }
@@ -269,16 +284,16 @@ export class Client implements ZnodeClient {
       kind: 'setACL',
       path: this.#chroot.absolute(path),
       acl: checkAcl(acl),
-      version: checkVersion(checkOptions(options, VERSION_OPTIONS)),
+      version: checkVersion(this.#checked(options, 'version')),
     } as const
     return this.#requests.ask(request, { path, signal: options.signal, write: true, read: statOf })
   }
 
   async multi(ops: readonly Op[], options: CallOptions = {}): Promise<readonly OpResult[]> {
-    const request = { kind: 'multi', ops: multiOps(ops, this.#chroot) } as const
+    const request = { kind: 'multi', ops: multiOps(ops, this.#chroot, this.#checkNames) } as const
     const paths = ops.map((op) => op.path)
     return this.#requests.ask(request, {
-      signal: signalOf(options),
+      signal: this.#signalOf(options),
       write: true,
       read: ({ results }) => multiResults(results, paths, this.#chroot),
     })
@@ -286,13 +301,16 @@ export class Client implements ZnodeClient {
 
   async multiRead(ops: readonly ReadOp[], options: CallOptions = {}): Promise<readonly ReadOpResult[]> {
     const request = { kind: 'multiRead', ops: multiReadOps(ops, this.#chroot) } as const
-    return this.#requests.ask(request, { signal: signalOf(options), read: ({ results }) => multiReadResults(results) })
+    return this.#requests.ask(request, {
+      signal: this.#signalOf(options),
+      read: ({ results }) => multiReadResults(results),
+    })
   }
 
   async sync(path = '/', options: CallOptions = {}): Promise<void> {
     checkPath(path)
     const request = { kind: 'sync', path: this.#chroot.absolute(path) } as const
-    return this.#requests.ask(request, { path, signal: signalOf(options), read: () => undefined })
+    return this.#requests.ask(request, { path, signal: this.#signalOf(options), read: () => undefined })
   }
 
   async addAuth(scheme: string, auth: Uint8Array | string): Promise<void> {
@@ -321,7 +339,7 @@ export class Client implements ZnodeClient {
     return this.#requests.ask(
       { kind: 'whoAmI' },
       {
-        signal: signalOf(options),
+        signal: this.#signalOf(options),
         read: ({ clientInfo }) => clientInfo.map(({ authScheme, user }) => ({ scheme: authScheme, user })),
       },
     )
@@ -336,7 +354,7 @@ export class Client implements ZnodeClient {
     const request = { kind: 'getEphemerals', prefixPath: this.#chroot.absolute(prefix) } as const
     return this.#requests.ask(request, {
       path: prefix,
-      signal: signalOf(options),
+      signal: this.#signalOf(options),
       read: ({ ephemerals }) => this.#chroot.within(ephemerals).sort(),
     })
   }
@@ -344,18 +362,22 @@ export class Client implements ZnodeClient {
   async getAllChildrenNumber(path: string, options: CallOptions = {}): Promise<number> {
     checkPath(path)
     const request = { kind: 'getAllChildrenNumber', path: this.#chroot.absolute(path) } as const
-    return this.#requests.ask(request, { path, signal: signalOf(options), read: ({ totalNumber }) => totalNumber })
+    return this.#requests.ask(request, {
+      path,
+      signal: this.#signalOf(options),
+      read: ({ totalNumber }) => totalNumber,
+    })
   }
 
   async watch(path: string, options: StreamOptions = {}): Promise<AsyncIterableIterator<WatchNotice>> {
-    return this.#watches.stream(path, options, (stream) => {
+    return this.#watches.stream(path, this.#checked(options, 'stream'), (stream) => {
       if (this.state !== 'connected') stream.interrupted('lost', this.lastZxid)
     })
   }
 
   /**
-   * Call this when `askOffline` has newer data while there is no connection. Waiting reads are
-   * tried again, and iterators tell their readers to read again.
+   * Call this when the page's replica has newer data while there is no connection. Waiting reads
+   * are tried again, and iterators tell their readers to read again.
    */
   localDataChanged(): void {
     this.#session.readOffline()
@@ -368,24 +390,6 @@ export class Client implements ZnodeClient {
    */
   endWatches(error: KeeperError): void {
     this.#watches.endAll(error)
-  }
-
-  /**
-   * Sets a persistent watch with a callback. The watch ends with `removeWatches` or with the
-   * session; `signal` aborts only this call. A function that is registered several times is called
-   * once for each change.
-   */
-  addWatch(
-    path: string,
-    watch: WatchListener,
-    options: { readonly mode?: WatchMode; readonly signal?: AbortSignal } = {},
-  ): Promise<void> {
-    return this.#watches.add(path, watch, options.mode ?? 'persistent', options.signal)
-  }
-
-  /** Removes watches, and resolves with their kinds. Rejects with NoWatcher if there were none. */
-  removeWatches(path: string, options: RemoveWatchesOptions = {}): Promise<readonly RemovedKind[]> {
-    return this.#watches.remove(path, options)
   }
 
   close(reason = 'closed by its owner'): Promise<void> {

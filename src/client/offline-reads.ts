@@ -21,7 +21,6 @@ const WATCHED_READS = ['exists', 'getData', 'getChildren2']
 const WATCH_CHANGES = ['addWatch', 'removeWatches', 'checkWatches']
 
 interface OfflineTerms {
-  readonly ask: AskOffline
   /** True if requests with watches are answered too. */
   readonly withWatches: boolean
   readonly cursor: EventCursor
@@ -46,11 +45,13 @@ function plainPacket({ packet, kind, isPlainRead }: PendingCall): Uint8Array {
  * A watch that is set here exists only in the client. The next connection restores it like any
  * other, and reports what has changed since.
  */
-export class OfflineReads {
+class OfflineReads {
+  readonly #ask: AskOffline
   readonly #terms: OfflineTerms
   #calls: PendingCall[] = []
 
-  constructor(terms: OfflineTerms) {
+  constructor(ask: AskOffline, terms: OfflineTerms) {
+    this.#ask = ask
     this.#terms = terms
   }
 
@@ -65,7 +66,7 @@ export class OfflineReads {
     const calls = this.#calls
     this.#calls = []
     // If the replica cannot answer, the calls wait for the next connection.
-    const replies = await this.#terms.ask(calls.map(plainPacket)).catch(swallow([]))
+    const replies = await this.#ask(calls.map(plainPacket)).catch(swallow([]))
     // A new connection has taken over the calls.
     if (!this.#terms.isAway()) return
     for (const [at, call] of calls.entries()) this.#reply(call, replies[at] ?? null)
@@ -89,4 +90,12 @@ export class OfflineReads {
       if (!(error instanceof DecodeError)) throw error
     }
   }
+}
+
+/** Creates the offline reads of one session. */
+export type MakeOfflineReads = (terms: OfflineTerms) => { add(call: PendingCall): void }
+
+/** Returns the client's option `offlineReads` for a replica that answers through `ask`. */
+export function offlineReadsFrom(ask: AskOffline): MakeOfflineReads {
+  return (terms) => new OfflineReads(ask, terms)
 }

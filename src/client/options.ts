@@ -1,8 +1,18 @@
 import type { SessionId } from '../base/ids.ts'
+import type { Op } from './api.ts'
 import type { Client } from './client.ts'
 import type { Clock } from './clock.ts'
 import type { KeyAuth } from './key-auth.ts'
-import type { AskOffline } from './offline-reads.ts'
+import type { MakeOfflineReads } from './offline-reads.ts'
+
+/** Warns about unknown keys in the options of a call, or in the operation at `path` of a `multi`. */
+export interface CheckNames {
+  options(options: object, kind: OptionsKind): void
+  op(op: Op, path: string): void
+}
+
+/** Selects the table of known options in call-options.ts. */
+export type OptionsKind = 'call' | 'read' | 'version' | 'create' | 'stream'
 
 export interface ClientOptions {
   readonly clock: Clock
@@ -43,9 +53,9 @@ export interface ClientOptions {
    * Answers reads that set no watch and need no session (see `isPlainRead`) while there is no
    * connection. Without this option, such reads wait for a connection.
    */
-  readonly askOffline?: AskOffline
+  readonly offlineReads?: MakeOfflineReads | undefined
   /**
-   * With `askOffline`, watches can be set without a connection too. An iterator then begins with
+   * With `offlineReads`, watches can be set without a connection too. An iterator then begins with
    * `lost`, and yields `resync` in each new session.
    */
   readonly watchesOffline?: boolean
@@ -54,6 +64,11 @@ export interface ClientOptions {
    * because Web Workers use no key pairs, and should not load that code.
    */
   readonly keyAuth?: KeyAuth
+  /**
+   * Without it, unknown options cause no warning. It is injected because only the library itself
+   * calls the clients in a replica's Web Worker.
+   */
+  readonly checkNames?: CheckNames
   /**
    * Receives the errors that listeners and watch callbacks throw. By default they become uncaught
    * errors, as with DOM events.

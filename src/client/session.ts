@@ -11,7 +11,7 @@ import { Connection } from './connection.ts'
 import { Credentials } from './credentials.ts'
 import { EventCursor } from './event-cursor.ts'
 import type { Connector, FramePipe } from './frame-pipe.ts'
-import { type AskOffline, OfflineReads } from './offline-reads.ts'
+import type { MakeOfflineReads } from './offline-reads.ts'
 import { ReconnectTimer } from './reconnect-timer.ts'
 import { RequestNumbers } from './request-numbers.ts'
 
@@ -41,7 +41,7 @@ export interface SessionTerms {
   /** Use ZooKeeper's protocol without Tabkeeper's extensions. */
   readonly plain: boolean
   /** Answers reads that need no session and set no watch, while there is no connection. */
-  readonly askOffline: AskOffline | undefined
+  readonly offlineReads: MakeOfflineReads | undefined
   /** See `ClientOptions.watchesOffline`. */
   readonly watchesOffline: boolean
   /**
@@ -105,7 +105,7 @@ export class Session {
   /** The calls that wait to be sent or resent, in order. */
   #waiting: PendingCall[] = []
   /** Passes reads to this page's own replica while there is no connection. */
-  readonly #offline: OfflineReads | null
+  readonly #offline: ReturnType<MakeOfflineReads> | undefined
   /** True while a flush is scheduled. */
   #flushing = false
   #closing = false
@@ -132,16 +132,12 @@ export class Session {
     const dropDone = (): void => {
       this.#waiting = this.#waiting.filter((call) => !call.done)
     }
-    this.#offline =
-      terms.askOffline === undefined
-        ? null
-        : new OfflineReads({
-            ask: terms.askOffline,
-            withWatches: terms.watchesOffline,
-            cursor: this.#cursor,
-            isAway: () => this.#isAway || this.#end !== null,
-            answered: dropDone,
-          })
+    this.#offline = terms.offlineReads?.({
+      withWatches: terms.watchesOffline,
+      cursor: this.#cursor,
+      isAway: () => this.#isAway || this.#end !== null,
+      answered: dropDone,
+    })
   }
 
   get state(): ClientState {
@@ -196,8 +192,8 @@ export class Session {
    * the page's replica, if any, answers reads that set no watch.
    */
   get #isAway(): boolean {
-    const { previous, askOffline } = this.#terms
-    return this.#state === 'suspended' || (this.#state === 'connecting' && (previous ?? askOffline) !== undefined)
+    const { previous, offlineReads } = this.#terms
+    return this.#state === 'suspended' || (this.#state === 'connecting' && (previous ?? offlineReads) !== undefined)
   }
 
   /** Starts to connect. */
@@ -233,7 +229,7 @@ export class Session {
 
   /** Passes the waiting reads to this page's own replica. */
   readOffline(): void {
-    if (this.#offline !== null) for (const call of this.#waiting) this.#offline.add(call)
+    if (this.#offline !== undefined) for (const call of this.#waiting) this.#offline.add(call)
   }
 
   /**

@@ -1,12 +1,18 @@
 import { hasCode, KeeperError } from '../base/errors.ts'
 import type { CallOptions, ClientState, StateChange, WatchNotice, ZnodeClient } from './api.ts'
 import { checkObject } from './arguments.ts'
-import { signalOf } from './call-options.ts'
+import { CHECK_NAMES, signalOf } from './call-options.ts'
 import { Client, type ClientOptions } from './client.ts'
 import { type Connector, SessionEndedError } from './frame-pipe.ts'
 import { KEY_AUTH } from './key-auth.ts'
 import { microtask } from './microtask.ts'
+import { type AskOffline, offlineReadsFrom } from './offline-reads.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
+
+interface SessionsOptions extends Omit<ClientOptions, 'offlineReads'> {
+  /** Answers reads while there is no connection. See `ClientOptions.offlineReads`. */
+  readonly askOffline?: AskOffline
+}
 
 /** The names of the client's methods that `calls` may retry in the next session. */
 const READS = /^(exists|get|multiRead|sync|whoAmI)/
@@ -24,7 +30,7 @@ const WRITES = /^(create|delete|set|multi$)/
  */
 export class Sessions {
   readonly #connector: Connector
-  readonly #options: ClientOptions
+  readonly #options: SessionsOptions
   readonly #listeners: StateListeners
   #client: Client
   #state: ClientState
@@ -35,7 +41,7 @@ export class Sessions {
   #isLast = false
 
   /** Throws BadArguments. */
-  constructor(connector: Connector, options: ClientOptions) {
+  constructor(connector: Connector, options: SessionsOptions) {
     this.#options = options
     this.#listeners = new StateListeners(options.onError ?? uncaught)
     this.#connector = async () => {
@@ -142,8 +148,14 @@ export class Sessions {
   }
 
   /** Creates the client for one session. */
-  #begin(options: ClientOptions): Client {
-    const client = Client.connect(this.#connector, { ...options, keyAuth: KEY_AUTH })
+  #begin(options: SessionsOptions): Client {
+    const offlineReads = options.askOffline && offlineReadsFrom(options.askOffline)
+    const client = Client.connect(this.#connector, {
+      ...options,
+      keyAuth: KEY_AUTH,
+      checkNames: CHECK_NAMES,
+      offlineReads,
+    })
     client.onState((change) => this.#changed(client, change))
     return client
   }

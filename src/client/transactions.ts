@@ -13,9 +13,8 @@ import {
   hasTtl,
   refuse,
 } from './arguments.ts'
-import { CREATE_OPTIONS, OP_OPTIONS } from './call-options.ts'
 import type { Chroot } from './chroot.ts'
-import { checkOptions } from './known-options.ts'
+import type { CheckNames } from './options.ts'
 
 /**
  * Builds the request for a `create`. `kind` is the request kind to use, unless the mode is a
@@ -30,8 +29,7 @@ export function createOp<K extends 'create' | 'create2'>(
   kind: K,
   at = '',
 ): MultiOp & { readonly kind: K | 'createContainer' | 'createTTL' } {
-  // In a `multi`, `multiOps` has already checked the option names.
-  const mode: CreateMode = (at === '' ? checkOptions(options, CREATE_OPTIONS) : options).mode ?? 'persistent'
+  const mode: CreateMode = options.mode ?? 'persistent'
   if (!Object.hasOwn(CREATE_FLAGS, mode))
     throw refuse(`${at}mode`, `must be one of ${Object.keys(CREATE_FLAGS).join(', ')}, not ${String(mode)}`)
   checkCreatePath(path, mode, `${at}path`)
@@ -56,12 +54,12 @@ export function checkDeletePath(path: unknown): asserts path is string {
  * Builds the operations of a `multi` request. Throws BadArguments for malformed operations. An
  * operation on `/` is sent, and the server decides whether it is allowed.
  */
-export function multiOps(ops: readonly Op[], chroot: Chroot): MultiOp[] {
+export function multiOps(ops: readonly Op[], chroot: Chroot, checkNames?: CheckNames): MultiOp[] {
   if (!Array.isArray(ops)) throw refuse('ops', 'must be an array')
   return (ops as readonly Op[]).map((op, i) => {
     if (typeof op !== 'object' || op === null) throw refuse(`ops[${i}]`, 'must be an object with op and path')
     const at = `ops[${i}].`
-    if (Object.hasOwn(OP_OPTIONS, op.op)) checkOptions<object>(op, OP_OPTIONS[op.op], `ops[${i}]`)
+    checkNames?.op(op, `ops[${i}]`)
     const target = (change: Exclude<Op, { readonly op: 'create' }>) => {
       checkPath(change.path, `${at}path`)
       return { path: chroot.absolute(change.path), version: checkVersion(change, at) }

@@ -1,35 +1,21 @@
 import { swallow } from '../base/debug.ts'
-import { abortedBySignal, ERROR_CODES, hasCode, type KeeperError } from '../base/errors.ts'
+import { abortedBySignal, type KeeperError } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { BroughtNode, WatcherEvent } from '../jute/headers.ts'
 import { ADD_WATCH_MODES, EVENT_TYPES, WATCHER_TYPES } from '../jute/opcodes.ts'
 import { unlessAborted } from './abort.ts'
 import type { WatchEvent, WatchEventType, WatchNotice } from './api.ts'
-import { checkPath, isSignal, refuse } from './arguments.ts'
-import { CALL_OPTIONS } from './call-options.ts'
+import { checkPath, checkSignal, refuse } from './arguments.ts'
 import type { Chroot } from './chroot.ts'
-import { checkOptions, type WrongNames } from './known-options.ts'
-import { failure, type Requests } from './requests.ts'
+import type { Requests } from './requests.ts'
 import { resumePackets, rewatchPackets } from './rewatch.ts'
 import { ServerWatches } from './server-watches.ts'
 import { bring } from './watch-node.ts'
-import { type OneShotKind, type RemovedKind, type WatchMode, WatchRegistry, type WatchType } from './watch-registry.ts'
+import { type OneShotKind, type WatchMode, WatchRegistry } from './watch-registry.ts'
 import { WatchStream } from './watch-stream.ts'
 
 export type WatchListener = (event: WatchEvent) => void
-
-export interface RemoveWatchesOptions {
-  readonly type?: WatchType
-  /**
-   * Remove the watches of this listener only. The server keeps its watch, and the client ignores
-   * the events.
-   */
-  readonly watch?: WatchListener
-  /** Remove the watches from the client even if the server refuses or cannot be reached. */
-  readonly local?: boolean
-  readonly signal?: AbortSignal
-}
 
 export interface StreamOptions {
   readonly recursive?: boolean
@@ -45,11 +31,11 @@ export interface StreamOptions {
   readonly listener?: (notice: WatchNotice) => void
 }
 
-const STREAM_OPTIONS: WrongNames<StreamOptions> = {
-  recursive: 'deep subtree',
-  ...CALL_OPTIONS,
-  lasting: '',
-  listener: '',
+interface WatchParts {
+  readonly requests: Requests
+  readonly chroot: Chroot
+  readonly registry: WatchRegistry<WatchListener | WatchStream>
+  readonly onServer: ServerWatches
 }
 
 const TYPES = new Map<number, WatchEventType>(
@@ -61,7 +47,7 @@ const TYPES = new Map<number, WatchEventType>(
 
 /**
  * The watches of a client: their listeners, their streams (the iterators that `watch()` returns),
- * and the requests that set and remove them. `add`, `stream` and `remove` take client paths.
+ * and the requests that set and remove them. `stream` and `addPersistent` take client paths.
  * Everything else uses server paths, which include the client's chroot.
  *
  * A server before ZooKeeper 3.9 keeps only one watch per client and path, so a new watch would
@@ -88,6 +74,11 @@ export class Watches {
     this.#onServer = new ServerWatches(coexist)
   }
 
+  /** For `removeWatches` in callback-watches.ts. */
+  get parts(): WatchParts {
+    return { requests: this.#requests, chroot: this.#chroot, registry: this.#registry, onServer: this.#onServer }
+  }
+
   /** Switches to the next session, whose first connection restores all watches. */
   continueWith(requests: Requests, coexist: () => boolean): this {
     this.#requests = requests
@@ -111,21 +102,13 @@ export class Watches {
     }
   }
 
-  /** Sets a persistent watch with a callback. */
-  async add(path: string, listener: WatchListener, mode: WatchMode, signal?: AbortSignal): Promise<void> {
-    checkPath(path)
-    if (typeof listener !== 'function') throw refuse('watch', 'must be a function')
-    if (!Object.hasOwn(ADD_WATCH_MODES, mode)) throw refuse('mode', 'must be persistent or persistentRecursive')
-    await this.#addPersistent(path, listener, mode, { signal })
-  }
-
   /**
    * Sets a persistent watch, and resolves with a stream of its events. `onSet` is called
    * synchronously when the watch is set.
    */
   async stream(path: string, options: StreamOptions, onSet: (stream: WatchStream) => void): Promise<WatchStream> {
-    const { recursive = false, signal, lasting = false, listener } = checkOptions(options, STREAM_OPTIONS)
-    if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
+    const { recursive = false, signal, lasting = false, listener } = options
+    checkSignal(signal)
     if (signal?.aborted) throw abortedBySignal(signal, path)
     checkPath(path)
     const stop = (): void => stream.end(null)
@@ -141,7 +124,7 @@ export class Watches {
     // The signal ends the caller's wait, but does not abort the request, because other watches of
     // this path may already rely on the server's watch. If the signal aborts before the reply, the
     // stream ends as soon as it is open.
-    const opened = this.#addPersistent(path, stream, stream.mode, { onSet: begin }).then(() => {
+    const opened = this.addPersistent(path, stream, stream.mode, { onSet: begin }).then(() => {
       if (signal?.aborted) stop()
       else signal?.addEventListener('abort', stop)
     })
@@ -150,7 +133,7 @@ export class Watches {
   }
 
   /** Sets a persistent watch, and registers its listener when the reply arrives. */
-  #addPersistent(
+  addPersistent(
     path: string,
     listener: WatchListener | WatchStream,
     mode: WatchMode,
@@ -197,53 +180,6 @@ export class Watches {
     return () => {
       ended()
       sharingEnded()
-    }
-  }
-
-  /**
-   * Removes watches, and ends the streams of the path unless `type` or `watch` is given. Resolves
-   * with the kinds of the removed watches, or rejects with NoWatcher if there were none.
-   */
-  async remove(path: string, options: RemoveWatchesOptions): Promise<readonly RemovedKind[]> {
-    checkPath(path)
-    const { type = 'any', watch, local = false, signal } = options
-    if (type !== 'any' && type !== 'data' && type !== 'children') throw refuse('type', 'must be any, data or children')
-    if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
-    if (signal?.aborted) throw abortedBySignal(signal, path)
-    const at = this.#chroot.absolute(path)
-    // Removes the watches from this client's own tables.
-    const forget = (): readonly RemovedKind[] => {
-      if (!this.#registry.has(at, type, watch)) throw failure(ERROR_CODES.NoWatcher, path)
-      const kinds = this.#registry.remove(at, type, watch)
-      if (type === 'any' && watch === undefined) {
-        this.#onServer.removed(at)
-        this.#endStreams((stream) => this.#chroot.absolute(stream.path) === at, null)
-      }
-      return kinds
-    }
-    // The path also has a persistent watch. Removing its data or child watches at the server would
-    // disable that half of the persistent watch too, so remove them only from this client.
-    if (type !== 'any' && (this.#onServer.has(at) || this.#registry.hasPersistent(at))) return forget()
-    try {
-      // The signal does not abort this request: watches that the server removes must be removed
-      // here, too.
-      const removed = this.#requests.ask(
-        // With `watch`, the server's watch stays for other listeners, so only check that it exists.
-        { kind: watch === undefined ? 'removeWatches' : 'checkWatches', path: at, type: WATCHER_TYPES[type] },
-        {
-          path,
-          once: true,
-          read: forget,
-          refused: (err) => {
-            if (!local) throw failure(err, path)
-            return forget()
-          },
-        },
-      )
-      return await unlessAborted(removed, signal, () => abortedBySignal(signal, path))
-    } catch (error) {
-      if (local && hasCode(error, 'ConnectionLoss')) return forget()
-      throw error
     }
   }
 
@@ -308,13 +244,13 @@ export class Watches {
    * or `endAll` ends them.
    */
   end(error: KeeperError): void {
-    this.#endStreams((stream) => !stream.isLasting, error)
+    this.endStreams((stream) => !stream.isLasting, error)
     this.#registry.keepPersistent((listener) => listener instanceof WatchStream && listener.isLasting)
   }
 
   /** Ends all streams, because no further session follows. */
   endAll(error: KeeperError): void {
-    this.#endStreams(() => true, error)
+    this.endStreams(() => true, error)
     this.#registry.keepPersistent(() => false)
   }
 
@@ -322,7 +258,7 @@ export class Watches {
    * Ends the matching streams without sending a request, because the server no longer has their
    * watches.
    */
-  #endStreams(isOver: (stream: WatchStream) => boolean, error: KeeperError | null): void {
+  endStreams(isOver: (stream: WatchStream) => boolean, error: KeeperError | null): void {
     for (const stream of [...this.#streams].filter(isOver)) {
       this.#streams.delete(stream)
       stream.end(error)

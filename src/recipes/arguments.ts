@@ -1,10 +1,13 @@
-import { isSignal, refuse } from '../client/arguments.ts'
+import { checkSignal, refuse } from '../client/arguments.ts'
 import { CALL_OPTIONS } from '../client/call-options.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
+import type { WaitOptions } from './deadline.ts'
 import type { LossPolicy } from './hold.ts'
 
 /** The options of calls that take a signal and nothing else. */
 export const SIGNAL: typeof CALL_OPTIONS = CALL_OPTIONS
+
+export const WAIT: WrongNames<WaitOptions> = { ...SIGNAL, timeout: 'timeoutMs ms deadline wait' }
 
 /**
  * Checks options that may include a signal, and returns them. Call it before starting any work.
@@ -14,7 +17,7 @@ export function checkWait<T extends { readonly signal?: AbortSignal | undefined 
   options: T,
   known: WrongNames<T>,
 ): T {
-  if (!isSignal(checkOptions(options, known).signal)) throw refuse('signal', 'must be an AbortSignal')
+  checkSignal(checkOptions(options, known).signal)
   return options
 }
 

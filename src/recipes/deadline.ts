@@ -3,8 +3,7 @@ import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import { isAmount, refuse } from '../client/arguments.ts'
 import type { Clock } from '../client/clock.ts'
-import type { WrongNames } from '../client/known-options.ts'
-import { checkWait, SIGNAL } from './arguments.ts'
+import { checkWait, WAIT } from './arguments.ts'
 import { type Random, randomFraction } from './context.ts'
 
 /** The options of a call that may wait. */
@@ -18,8 +17,6 @@ export interface WaitOptions {
    */
   readonly timeout?: number | undefined
 }
-
-export const WAIT: WrongNames<WaitOptions> = { ...SIGNAL, timeout: 'timeoutMs ms deadline wait' }
 
 /**
  * The longest timer delay in browsers and Node, in milliseconds. A longer timer fires immediately.

@@ -13,9 +13,9 @@ import { jsonable } from '../base/jsonable.ts'
 import { Opaque } from '../base/opaque.ts'
 import { checkData, checkFlag, isAmount, refuse } from '../client/arguments.ts'
 import type { WrongNames } from '../client/known-options.ts'
-import { checkCallback, checkLossPolicy, checkWait, SIGNAL } from './arguments.ts'
+import { checkCallback, checkLossPolicy, checkWait, SIGNAL, WAIT } from './arguments.ts'
 import type { RecipeContext } from './context.ts'
-import { sleep, WAIT, waitSignal } from './deadline.ts'
+import { sleep, waitSignal } from './deadline.ts'
 import { type Hold, type HoldSet, holdSet, LockLostError, type LossPolicy, openHold } from './hold.ts'
 import {
   countHolders,

@@ -1,4 +1,5 @@
 import type { CreateMode, Op, OpResult, ReadOp, ReadOpResult } from '../../src/client/api.ts'
+import { addWatch, removeWatches } from '../../src/client/callback-watches.ts'
 import type { WatchMode, WatchType } from '../../src/client/watch-registry.ts'
 import { aclOf, bytesOf, showAcl, showData, showStat, WORLD_ALL } from './notation.ts'
 import type { PlayedClient } from './played-client.ts'
@@ -63,10 +64,10 @@ export async function perform(step: Step, played: PlayedClient, owners: Owners):
     case 'getAllChildrenNumber':
       return { number: await client.getAllChildrenNumber(path) }
     case 'addWatch':
-      await client.addWatch(path, played.watch, { mode: step.mode as WatchMode })
+      await addWatch(client, path, played.watch, { mode: step.mode as WatchMode })
       return {}
     case 'removeWatches': {
-      const kinds = await client.removeWatches(path, {
+      const kinds = await removeWatches(client, path, {
         ...(step.type === undefined ? {} : { type: step.type as WatchType }),
         ...(step.local === true ? { local: true } : {}),
         ...(step.one === true ? { watch: played.watch } : {}),

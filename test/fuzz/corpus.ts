@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url'
+import { addWatch } from '../../src/client/callback-watches.ts'
 import { Client } from '../../src/client/client.ts'
 import type { FramePipe } from '../../src/client/frame-pipe.ts'
 import { splitPackets } from '../../src/jute/packets.ts'
@@ -111,7 +112,7 @@ async function negotiated(corpus: Corpus): Promise<void> {
   }
   const client = Client.connect(dial, { clock, random: Math.random, keptByHost: true })
   await client.create('/f', 'x'.repeat(300))
-  await client.addWatch('/', () => undefined, { mode: 'persistentRecursive' })
+  await addWatch(client, '/', () => undefined, { mode: 'persistentRecursive' })
   for (let i = 0; i < 20; i++) {
     const asked = [client.setData('/f', `${i}`), client.create('/f/s-', null, { mode: 'ephemeralSequential' })]
     if (i % 5 === 0) (pipe as FramePipe | null)?.close()

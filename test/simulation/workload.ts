@@ -1,5 +1,6 @@
 import { KeeperError } from '../../src/base/errors.ts'
 import type { CreateMode, Op } from '../../src/client/api.ts'
+import { addWatch, removeWatches } from '../../src/client/callback-watches.ts'
 import type { Client } from '../../src/client/client.ts'
 import type { Random } from './random.ts'
 import { Violation } from './violation.ts'
@@ -85,11 +86,11 @@ export class Workload {
       case 'look':
         return this.#look(client)
       case 'watch':
-        return client.addWatch(this.#path(), this.#heard, {
+        return addWatch(client, this.#path(), this.#heard, {
           mode: this.#random.pick(['persistent', 'persistentRecursive']),
         })
       case 'unwatch':
-        return client.removeWatches(this.#path(), { type: this.#random.pick(['any', 'data', 'children']) })
+        return removeWatches(client, this.#path(), { type: this.#random.pick(['any', 'data', 'children']) })
       case 'burst':
         return this.#burst(client)
       case 'multi':

@@ -5,7 +5,7 @@ import { ERROR_CODES, KeeperError } from '../../base/errors.ts'
 import { checkPath } from '../../client/arguments.ts'
 import type { PendingCall } from '../../client/call.ts'
 import { EventCursor } from '../../client/event-cursor.ts'
-import { OfflineReads } from '../../client/offline-reads.ts'
+import { offlineReadsFrom } from '../../client/offline-reads.ts'
 import { failure, Requests } from '../../client/requests.ts'
 import type { ReplicaService } from '../../replica/service/service-api.ts'
 import type { OwnCopy } from '../api.ts'
@@ -57,7 +57,7 @@ function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
         // `OfflineReads` sends the call to `answer` instead of a server, and then calls `answered`.
         // If the call is still unsettled then, `answer` has failed with the error `why`.
         const cursor = new EventCursor()
-        new OfflineReads({ ask: answer, withWatches: false, cursor, isAway: () => true, answered }).add(call)
+        offlineReadsFrom(answer)({ withWatches: false, cursor, isAway: () => true, answered }).add(call)
       }
       send(new Requests(submit)).then(resolve, reject)
     })

@@ -1,8 +1,10 @@
 // The commands of `tabkeeper shell`, such as `ls`, `get` and `create`, modeled on ZooKeeper's
 // zkCli.
+
 import { parseArgs } from 'node:util'
 import { KeeperError } from '../../base/errors.ts'
 import type { CreateMode, WatchNotice } from '../../client/api.ts'
+import { removeWatches } from '../../client/callback-watches.ts'
 import type { Client } from '../../client/client.ts'
 import { parseAcl, showAcl, showData, showStat } from './format.ts'
 
@@ -242,7 +244,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   removewatches: {
     usage: 'removewatches path',
     args: [1, 1],
-    run: async ({ client }, args) => void (await client.removeWatches(path(args))),
+    run: async ({ client }, args) => void (await removeWatches(client, path(args))),
   },
   getEphemerals: {
     usage: 'getEphemerals [path]',

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { EVERYONE } from '../../../src/client/arguments.ts'
+import { addWatch, removeWatches } from '../../../src/client/callback-watches.ts'
 import type { Client } from '../../../src/client/client.ts'
 import { settled } from './scripted-server.ts'
 import { connectedStage, stage } from './stage.ts'
@@ -71,8 +72,8 @@ describe('bad arguments are refused before anything is sent, by name', () => {
     ['ops[0].op', (c) => c.multiRead([{ op: 'delete', path: '/' } as never])],
     ['scheme', (c) => c.addAuth('', 'x')],
     ['auth', (c) => c.addAuth('digest', 7 as never)],
-    ['type', (c) => c.removeWatches('/a', { type: 'none' as never })],
-    ['mode', (c) => c.addWatch('/a', () => undefined, { mode: 'toString' as never })],
+    ['type', (c) => removeWatches(c, '/a', { type: 'none' as never })],
+    ['mode', (c) => addWatch(c, '/a', () => undefined, { mode: 'toString' as never })],
   ]
 
   test.each(calls)('%s', async (argument, call) => {

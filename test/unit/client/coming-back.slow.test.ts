@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
+import { addWatch } from '../../../src/client/callback-watches.ts'
 import { Client, type ClientOptions } from '../../../src/client/client.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { splitPackets } from '../../../src/jute/packets.ts'
@@ -193,7 +194,7 @@ describe('a one-shot watch', () => {
     await client.create('/a')
     const received: string[] = []
     const watch = ({ type, path }: { type: string; path: string }) => received.push(`${type} ${path}`)
-    await client.addWatch('/a', watch, { mode: 'persistentRecursive' })
+    await addWatch(client, '/a', watch, { mode: 'persistentRecursive' })
     await client.getChildren('/a', { watch })
     await network.cut()
     await network.reconnect()

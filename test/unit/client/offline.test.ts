@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { KeeperError } from '../../../src/base/errors.ts'
 import type { StateChange } from '../../../src/client/api.ts'
-import { Client, type ClientOptions } from '../../../src/client/client.ts'
+import { Client } from '../../../src/client/client.ts'
+import { offlineReadsFrom } from '../../../src/client/offline-reads.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock, settled } from './scripted-server.ts'
@@ -16,10 +17,10 @@ async function suspended() {
     clock,
     random: () => 0.5,
     sessionTimeout: 6000,
-    askOffline: async (packets) => {
+    offlineReads: offlineReadsFrom(async (packets) => {
       asked.push(packets.length)
       return packets.map((packet) => server.server.answerOffline(packet))
-    },
+    }),
   })
   const changes: StateChange[] = []
   client.onState((change) => changes.push(change))
@@ -130,8 +131,8 @@ test.each(['a read without a connection', 'an event'])(
     const reopened = new Server()
     let answers = server.server
     const options = { clock: new ManualClock(), random: () => 0.5, sessionTimeout: 6000 }
-    const askOffline: ClientOptions['askOffline'] = async (packets) => packets.map((one) => answers.answerOffline(one))
-    const client = Client.connect(server.connect, { ...options, askOffline })
+    const offlineReads = offlineReadsFrom(async (packets) => packets.map((one) => answers.answerOffline(one)))
+    const client = Client.connect(server.connect, { ...options, offlineReads })
     const other = Client.connect(server.connect, options)
     await client.create('/a', 'old')
     if (shown === 'an event') await client.getData('/a', { watch: () => undefined })

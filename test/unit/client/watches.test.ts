@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/errors.ts'
 import type { WatchEvent } from '../../../src/client/api.ts'
+import { removeWatches } from '../../../src/client/callback-watches.ts'
 import { STAT, settled } from './scripted-server.ts'
 import { connectedStage } from './stage.ts'
 
@@ -189,7 +190,7 @@ test('a recursive stream that opens while the watches of its path are removed st
   void client.exists('/a', { watch: () => undefined })
   await settled()
   await server.last.reply(1, 'exists', { stat: STAT })
-  const removing = client.removeWatches('/a')
+  const removing = removeWatches(client, '/a')
   const opening = client.watch('/a', { recursive: true })
   await settled()
   await server.last.reply(2, 'removeWatches', {})
@@ -231,12 +232,12 @@ describe('removing', () => {
     await server.last.reply(1, 'addWatch', {})
     await server.last.reply(2, 'exists', { stat: STAT })
     const stream = await opening
-    const removing = client.removeWatches('/a')
+    const removing = removeWatches(client, '/a')
     await settled()
     await server.last.reply(3, 'removeWatches', {})
     expect([...(await removing)].sort()).toEqual(['data', 'persistent'])
     expect(await stream.next()).toEqual({ done: true, value: undefined })
-    const again = expect(client.removeWatches('/a')).rejects.toMatchObject({ code: 'NoWatcher' })
+    const again = expect(removeWatches(client, '/a')).rejects.toMatchObject({ code: 'NoWatcher' })
     await settled()
     expect(server.last.kinds()).toEqual(['addWatch', 'exists', 'removeWatches', 'removeWatches'])
     await server.last.reply(4, 'removeWatches', {})
@@ -252,7 +253,7 @@ describe('removing', () => {
     await settled()
     await server.last.reply(1, 'exists', { stat: STAT })
     await server.last.reply(2, 'exists', { stat: STAT })
-    const removing = client.removeWatches('/a', { watch: one, type: 'data' })
+    const removing = removeWatches(client, '/a', { watch: one, type: 'data' })
     await settled()
     expect(server.last.requests[2]?.request).toEqual({ kind: 'checkWatches', path: '/a', type: 2 })
     await server.last.reply(3, 'checkWatches', {})
@@ -266,7 +267,7 @@ describe('removing', () => {
     void client.exists('/a', { watch: () => undefined })
     await settled()
     await server.last.reply(1, 'exists', { stat: STAT })
-    const removing = client.removeWatches('/a', { local: true })
+    const removing = removeWatches(client, '/a', { local: true })
     await settled()
     await server.last.cut()
     expect(await removing).toEqual(['data'])
@@ -279,7 +280,7 @@ describe('removing', () => {
     await server.last.reply(1, 'addWatch', {})
     const stream = await opening
     const stop = new AbortController()
-    const removing = client.removeWatches('/a', { signal: stop.signal })
+    const removing = removeWatches(client, '/a', { signal: stop.signal })
     await settled()
     stop.abort()
     await expect(removing).rejects.toMatchObject({ code: 'Aborted' })

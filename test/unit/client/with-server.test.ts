@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
 import type { WatchEvent, WatchNotice } from '../../../src/client/api.ts'
+import { addWatch, removeWatches } from '../../../src/client/callback-watches.ts'
 import { Client } from '../../../src/client/client.ts'
 import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
@@ -127,9 +128,9 @@ test('removing the one-shot watches of one kind leaves the persistent ones as th
   const one = client(new Standalone(), new ManualClock())
   await one.create('/a')
   const seen: string[] = []
-  await one.addWatch('/a', ({ type }) => seen.push(type))
+  await addWatch(one, '/a', ({ type }) => seen.push(type))
   await one.getData('/a', { watch: () => seen.push('one-shot') })
-  expect(await one.removeWatches('/a', { type: 'data' })).toEqual(['data'])
+  expect(await removeWatches(one, '/a', { type: 'data' })).toEqual(['data'])
   await one.setData('/a', 'x')
   await one.create('/a/b')
   expect(seen).toEqual(['NodeDataChanged', 'NodeChildrenChanged'])
