@@ -4,7 +4,7 @@
  * Start here. A Dispatcher discovers the queues and creates a QueueDispatcher for each
  * (queue-dispatcher.ts), which is elected for a *term*. state.ts makes the decisions without any
  * I/O: it takes *facts* (changes of znodes, and the time) and returns *orders* (writes to make).
- * term.ts commits the orders with the transactions in ../transitions.ts.
+ * term.ts commits the orders with the transactions in transitions.ts.
  *
  * A dispatcher normally runs in the process of the ensemble's leader. There it gets each change as
  * soon as it is *prepared* (validated and ordered, but not yet committed), and reads the tree
@@ -23,8 +23,9 @@ import { childrenOf, deleteNode, readNodes } from '../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered } from '../recipes/retry.ts'
 import { isWord } from '../task-model/names.ts'
 import { LEADERS_DISPATCHER } from '../task-model/nodes.ts'
+import { queueOf } from '../task-model/path-owners.ts'
 import type { DispatcherContext } from '../task-model/queue-context.ts'
-import { QUEUES_ROOT, QueuePaths, queueOf } from '../task-model/queue-paths.ts'
+import { QUEUES_ROOT, QueuePaths } from '../task-model/queue-paths.ts'
 import { Loads } from './loads.ts'
 import { QueueDispatcher } from './queue-dispatcher.ts'
 

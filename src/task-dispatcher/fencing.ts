@@ -16,8 +16,8 @@ import { settleOutcome, untilAnswered } from '../recipes/retry.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { DispatcherContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
-import * as transitions from '../task-model/transitions.ts'
 import { failedOp } from '../task-model/transitions.ts'
+import * as transitions from './transitions.ts'
 
 /**
  * Tries once to become the dispatcher of a queue, and resolves with the term number. Resolves with

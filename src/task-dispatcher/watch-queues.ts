@@ -3,8 +3,9 @@ import type { PreparedChange, PreparedListener } from '../base/prepared-change.t
 import type { WatchEvent, ZnodeClient } from '../client/api.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 import { readNode } from '../task-model/nodes.ts'
+import { queueOf, recordOfLease } from '../task-model/path-owners.ts'
 import type { DispatcherContext, QueueContext, WatchHandlers } from '../task-model/queue-context.ts'
-import { QueuePaths, queueOf, recordOfLease } from '../task-model/queue-paths.ts'
+import { QueuePaths } from '../task-model/queue-paths.ts'
 
 /**
  * Builds the context for a task dispatcher that runs in an ordinary client, as it must with

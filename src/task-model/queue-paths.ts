@@ -7,12 +7,6 @@ import { isWord } from './names.ts'
 export const QUEUES_ROOT = '/tk/q'
 export const BUCKETS = 256
 
-/** The name of the queue that this path belongs to, or null. */
-export function queueOf(path: string): string | null {
-  const [name] = path.startsWith(`${QUEUES_ROOT}/`) ? path.slice(QUEUES_ROOT.length + 1).split('/', 1) : []
-  return name || null
-}
-
 /**
  * A lease assigns one attempt of a task to the worker with the id `wid`. It is the node
  * `a/<wid>/<id>.<attempt>` below the queue.
@@ -78,15 +72,6 @@ export function parseLease(name: string): { readonly id: string; readonly attemp
   const id = name.slice(0, cut)
   const attempt = name.slice(cut + 1)
   return cut > 0 && isWord(id) && /^(0|[1-9][0-9]{0,14})$/.test(attempt) ? { id, attempt: Number(attempt) } : null
-}
-
-/** Given the path of a lease, returns the path of its task's record. Null for any other path. */
-export function recordOfLease(path: string): string | null {
-  const [queue, part, , name = ''] = path.startsWith(`${QUEUES_ROOT}/`)
-    ? path.slice(QUEUES_ROOT.length + 1).split('/')
-    : []
-  const lease = part === 'a' ? parseLease(name) : null
-  return lease === null ? null : `${QUEUES_ROOT}/${queue}/t/${bucketOf(lease.id)}/${lease.id}`
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { Op } from '../client/api.ts'
-import { parseLease, QueuePaths, queueOf } from './queue-paths.ts'
+import { queueOf } from './path-owners.ts'
+import { parseLease, QueuePaths } from './queue-paths.ts'
 import { isTerminal, readRecord } from './records/task-record.ts'
 import { dropLease, givenBackRecord, isPrefetched, settleRun, unstartedRecord } from './transitions.ts'
 

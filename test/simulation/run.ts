@@ -1,7 +1,7 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../src/base/ids.ts'
 import { makeZxid } from '../../src/base/zxid.ts'
 import { Server } from '../../src/sessions/server.ts'
-import { recordOfLease } from '../../src/task-model/queue-paths.ts'
+import { recordOfLease } from '../../src/task-model/path-owners.ts'
 import { bootstrapEntries } from '../../src/zab/membership.ts'
 import type { Message } from '../../src/zab/messages.ts'
 import { Backwards } from './backwards.ts'

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { QueuePaths, recordOfLease } from '../../../src/task-model/queue-paths.ts'
+import { recordOfLease } from '../../../src/task-model/path-owners.ts'
+import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { Tab } from '../recipes/tabs.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'

@@ -1,6 +1,6 @@
 import { Dispatcher, type DispatcherOptions } from '../../../src/task-dispatcher/dispatcher.ts'
 import { watchQueues } from '../../../src/task-dispatcher/watch-queues.ts'
-import { recordOfLease } from '../../../src/task-model/queue-paths.ts'
+import { recordOfLease } from '../../../src/task-model/path-owners.ts'
 import type { TaskType } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { Standalone } from '../../fixtures/standalone.ts'

@@ -1,0 +1,17 @@
+// Finds the queue or the task to which a path belongs. Only replicas and dispatchers need this.
+import { bucketOf, parseLease, QUEUES_ROOT } from './queue-paths.ts'
+
+/** The name of the queue that this path belongs to, or null. */
+export function queueOf(path: string): string | null {
+  const [name] = path.startsWith(`${QUEUES_ROOT}/`) ? path.slice(QUEUES_ROOT.length + 1).split('/', 1) : []
+  return name || null
+}
+
+/** Given the path of a lease, returns the path of its task's record. Null for any other path. */
+export function recordOfLease(path: string): string | null {
+  const [queue, part, , name = ''] = path.startsWith(`${QUEUES_ROOT}/`)
+    ? path.slice(QUEUES_ROOT.length + 1).split('/')
+    : []
+  const lease = part === 'a' ? parseLease(name) : null
+  return lease === null ? null : `${QUEUES_ROOT}/${queue}/t/${bucketOf(lease.id)}/${lease.id}`
+}
