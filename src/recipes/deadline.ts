@@ -1,6 +1,6 @@
 import { backoff } from '../base/backoff.ts'
 import { KeeperError } from '../base/errors.ts'
-import { abortError } from '../client/abort.ts'
+import { abortError, onAbort } from '../client/abort.ts'
 import { isAmount, refuse } from '../client/arguments.ts'
 import type { Clock } from '../client/clock.ts'
 import { checkWait, WAIT } from './arguments.ts'
@@ -68,7 +68,7 @@ export function limitWait(clock: Clock, options: WaitOptions, end: (reason: Keep
   if (signal === undefined) return () => stopTimer?.()
   const abort = (): void => end(abortError(signal))
   if (signal.aborted) abort()
-  else signal.addEventListener('abort', abort)
+  else onAbort(signal, abort)
   return () => {
     stopTimer?.()
     signal.removeEventListener('abort', abort)
