@@ -41,7 +41,7 @@ export function writePages(folder: string): void {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     cpSync(from(path), join(folder, path), { recursive: true, filter: (source) => !source.includes('api-report') })
   }
-  for (const name of [...EXAMPLES, 'cloudflare']) {
+  for (const name of [...EXAMPLES, 'cloudflare', 'common']) {
     mkdirSync(join(folder, 'examples', name))
     writeFileSync(join(folder, 'examples', name, 'index.md'), examplePage(name))
   }
