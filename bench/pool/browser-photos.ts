@@ -64,7 +64,7 @@ export async function runBrowserPhotos(
     await (await window.keeper.queue(queue).addAll(items)).result({ timeout: 120_000 })
     return performance.now() - began
   }
-  const stopBusy = await startWrites(tabs)
+  const stopBusy = await startWrites(tabs.at(-1) as Tab)
   const cpuUse = measureCpu(
     network,
     tabs.map(({ device }) => device),

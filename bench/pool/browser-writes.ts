@@ -4,10 +4,10 @@ import { percentile } from '../report.ts'
 type Here = Window & { stopWriting(): Promise<readonly number[]> }
 
 /**
- * Lets each tab write a small node three times a second. The returned function ends that, and
- * resolves with the writes' 95th percentile in the tab where it is highest, in milliseconds.
+ * Lets the tab write a small node three times a second. The returned function ends that, and
+ * resolves with the writes' 95th percentile, in milliseconds.
  */
-export async function startWrites(tabs: readonly Tab[]): Promise<() => Promise<number>> {
+export async function startWrites(tab: Tab): Promise<() => Promise<number>> {
   const start = async (path: string): Promise<void> => {
     await window.keeper.create(path, null, { ifMissing: true })
     const times: Promise<number>[] = []
@@ -22,16 +22,12 @@ export async function startWrites(tabs: readonly Tab[]): Promise<() => Promise<n
     }
     Object.assign(window, { stopWriting })
   }
-  await Promise.all(tabs.map((tab) => tab.evaluate(start, `/${tab.device}`)))
+  await tab.evaluate(start, `/${tab.device}`)
   return async () => {
-    const all = await Promise.all(tabs.map((tab) => tab.evaluate(() => (window as unknown as Here).stopWriting())))
-    return Math.max(
-      ...all.map((times) =>
-        percentile(
-          times.toSorted((a, b) => a - b),
-          0.95,
-        ),
-      ),
+    const times = await tab.evaluate(() => (window as unknown as Here).stopWriting())
+    return percentile(
+      times.toSorted((a, b) => a - b),
+      0.95,
     )
   }
 }

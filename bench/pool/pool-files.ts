@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Tab } from '../../test/integration/devices/device.ts'
 import { missing } from '../../test/integration/devices/requirements.ts'
 import { machine } from '../report.ts'
 import { cpuLine } from './browser-cpu.ts'
@@ -12,7 +13,7 @@ import { runVirtualModel, runVirtualPhotos } from './virtual-files.ts'
 
 const LINE = { roundTrip: 80, mbit: 20 }
 /** At the full rate, four browsers and the emulated network would saturate two cores. */
-const BROWSERS_LINE = { ...LINE, mbit: 10 }
+const BROWSERS_LINE = { ...LINE, mbit: 8 }
 
 const PARTS = ['virtual', 'browsers', 'loss']
 const WORDS = [...PARTS, 'origin', 'remote']
@@ -32,11 +33,11 @@ async function runInBrowsers(loss: number, origins: readonly boolean[]): Promise
   await withBrowserPool({ ...BROWSERS_LINE, devices: 4, loss }, async (tabs, network) => {
     // The last tab may still be loading its scripts and opening its links.
     await sleep(5000)
-    const stopWrites = await startWrites(tabs)
+    const stopWrites = await startWrites(tabs.at(-1) as Tab)
     await sleep(7000)
     const idleWrite = await stopWrites()
     for (const worksAtOrigin of origins) {
-      const job = { ...BROWSERS_LINE, photos: 16, worksAtOrigin }
+      const job = { ...BROWSERS_LINE, photos: 12, worksAtOrigin }
       const result = await runBrowserPhotos(tabs, network, `photos-${worksAtOrigin}`, job)
       const writes = `${Math.round(result.busyWrite)} ms, and ${Math.round(idleWrite)} ms on idle links`
       const lines = [

@@ -145,7 +145,7 @@ async function measure({ network, deadline, hasWrites }: Setup, tabs: readonly T
   const sent = (): number => tabs.reduce((sum, { device }) => sum + network.sentBy(device), 0)
   const ask = <T>(question: () => T): Promise<Awaited<T>> =>
     within(ANSWER_WITHIN, 'An answer', laptop.evaluate(question))
-  const stopWrites = hasWrites ? await startWrites(tabs.slice(-1)) : null
+  const stopWrites = hasWrites ? await startWrites(tabs.at(-1) as Tab) : null
   const sentBefore = sent()
   const cpuUse = measureCpu(
     network,
