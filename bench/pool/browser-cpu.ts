@@ -9,7 +9,7 @@ const TICK_MS = 10
 const SATURATED = 0.75
 
 /** CPU time in milliseconds. */
-export interface BrowserCpu {
+interface BrowserCpu {
   readonly device: string
   /** All processes of the browser. */
   readonly all: number
