@@ -15,23 +15,19 @@ export type Growth = 'deleting' | 'releasing' | 'neutral' | 'growing'
 export type Admit = (bytes: number, growth: () => Growth) => boolean
 
 /** The bytes that a neutral write may add to a node, and that its ephemeral nodes may have. */
-const NEUTRAL_BYTES = 64
+const NEUTRAL_BYTES = 512
 const EPHEMERAL_BYTES = 4096
-/** The bytes that it may add once it has checked or deleted a node, such as a task's lease. */
-const FENCED_BYTES = 512
 
 export function growthOf(request: Request, tree: ZnodeTree): Growth {
   const ops: readonly (Request | MultiOp)[] = request.kind === 'multi' ? request.ops : [request]
   let addedNodes = 0
   let hasData = false
-  let allowance = NEUTRAL_BYTES
   for (const op of ops) {
     if (op.kind === 'delete' || op.kind === 'closeSession') addedNodes--
-    if (op.kind === 'delete' || op.kind === 'check') allowance = FENCED_BYTES
     if (!('data' in op)) continue
     const bytes = op.data?.length ?? 0
     const node = tree.get(op.path)
-    let most = node === undefined ? 0 : (node.data?.length ?? 0) + allowance
+    let most = node === undefined ? 0 : (node.data?.length ?? 0) + NEUTRAL_BYTES
     if ('flags' in op) {
       addedNodes++
       if (op.flags === CREATE_FLAGS.ephemeral || op.flags === CREATE_FLAGS.ephemeralSequential) most = EPHEMERAL_BYTES

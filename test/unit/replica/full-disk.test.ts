@@ -46,7 +46,7 @@ test('a full disk refuses growing writes without a trace in the log, and allows 
   expect(await fill(client)).toEqual(paths)
 })
 
-test('an application that has left 2.5 MB free takes locks and saves checkpoints indefinitely', async () => {
+test('an application that has left 2.5 MB free takes locks and saves small changes indefinitely', async () => {
   const { time, tab, quota } = await stage()
   const client = tab.client()
   await during(time, client.create('/checkpoint'))
@@ -55,11 +55,11 @@ test('an application that has left 2.5 MB free takes locks and saves checkpoints
     const paths = Array.from({ length: 50 }, (_, at) => `/lock-${at}`)
     await during(time, Promise.all(paths.map((path) => client.create(path, 'x'.repeat(2000), { mode: 'ephemeral' }))))
     await during(time, Promise.all(paths.map((path) => client.delete(path))))
-    const save = { op: 'setData', path: '/checkpoint', data: new Uint8Array(200 * (n % 2)) } as const
-    await during(time, client.multi([{ op: 'check', path: '/checkpoint', version: -1 }, save]))
+    // Cancelling a task, which precedes its deletion, is such a write too.
+    await during(time, client.setData('/checkpoint', new Uint8Array(200 * (n % 2))))
     await time.advance(1000)
   }
-  expect(await during(time, codeOf(client.setData('/checkpoint', new Uint8Array(400))))).toBe('QuotaExceeded')
+  expect(await during(time, codeOf(client.setData('/checkpoint', new Uint8Array(800))))).toBe('QuotaExceeded')
 })
 
 test('only the nodes of task queues reserve room for finishing', async () => {
