@@ -69,14 +69,17 @@ interface Condition {
   readonly version?: unknown
   readonly ifVersion?: unknown
   readonly expectedVersion?: unknown
+  readonly ifMatch?: unknown
 }
 
 /**
  * Returns the name under which the options have a condition. Throws BadArguments where a condition
  * would be dropped. `at` precedes the name in the error.
  */
-export function conditionName({ version, ifVersion, expectedVersion }: Condition, at = ''): 'version' | 'ifVersion' {
-  if (expectedVersion !== undefined) throw refuse(`${at}expectedVersion`, 'is unknown: use version or ifVersion')
+export function conditionName(options: Condition, at = ''): 'version' | 'ifVersion' {
+  for (const wrong of ['expectedVersion', 'ifMatch'] as const)
+    if (options[wrong] !== undefined) throw refuse(at + wrong, 'is unknown: use version or ifVersion')
+  const { version, ifVersion } = options
   if (ifVersion === undefined) return 'version'
   if (version === undefined || version === ifVersion) return 'ifVersion'
   throw refuse(`${at}ifVersion`, 'and version are the same option: give one of them')

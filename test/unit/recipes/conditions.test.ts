@@ -46,7 +46,7 @@ describe.each(Object.entries(WRITES))('%s', (_, write) => {
   })
 
   test('refuses a condition that it would have to drop', async () => {
-    for (const options of [{ version: 0, ifVersion: 7 }, { expectedVersion: 7 }, { ifVersion: '7' }])
+    for (const options of [{ version: 0, ifVersion: 7 }, { expectedVersion: 7 }, { ifMatch: 7 }, { ifVersion: '7' }])
       expect(await outcomeOf(() => write(options as VersionOptions))).toBe('BadArguments')
     expect(await outcomeOf(() => write({ version: 0, ifVersion: 0 }))).toBe('written')
   })
