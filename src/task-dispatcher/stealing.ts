@@ -35,7 +35,8 @@ export class Stealing {
     if (now < this.#searchAt) return { found, nextAt: this.#searchAt }
     this.#searchAt = now + SEARCH_EVERY
     const runs = [...forecast.unstarted.values()]
-    const taken = runs.flatMap((run) => this.#thieves.get(run) ?? [])
+    // A request that was not committed reserves no thief, so that it can be repeated.
+    const taken = runs.filter(({ state }) => state === 'asked').flatMap((run) => this.#thieves.get(run) ?? [])
     const lines = new Set(runs.map(({ lease }) => forecast.lineOf(lease.wid)))
     const ends = [...lines].flatMap((line) => (line?.record.stages ? this.#endsAt(line, now) : []))
     for (const { run, endsIn } of ends.sort((a, b) => b.endsIn - a.endsIn)) {
