@@ -5,9 +5,9 @@ import type { Request } from '../jute/protocol.ts'
 import type { ZnodeTree } from './tree.ts'
 
 /**
- * A `neutral` write adds no lasting data: it creates ephemeral or empty nodes, or replaces data by
- * about as much. A page needs such writes to start its workers, to take locks, and for leases and
- * checkpoints. A `releasing` write also deletes nodes, as when a worker ends an attempt.
+ * A `neutral` write adds no lasting data: it creates ephemeral or nearly empty nodes, or replaces
+ * data by about as much. A page needs such writes to start its workers, to take locks, and for
+ * leases and checkpoints. A `releasing` write also deletes nodes, as when a worker ends an attempt.
  */
 export type Growth = 'deleting' | 'releasing' | 'neutral' | 'growing'
 
@@ -17,9 +17,12 @@ export type Admit = (bytes: number, growth: () => Growth) => boolean
 /** The bytes that a neutral write may add to a node, and that its ephemeral nodes may have. */
 const NEUTRAL_BYTES = 512
 const EPHEMERAL_BYTES = 4096
+/** The bytes that a node may have if a fenced write creates it, as for a prefetched lease. */
+const MARK_BYTES = 16
 
 export function growthOf(request: Request, tree: ZnodeTree): Growth {
   const ops: readonly (Request | MultiOp)[] = request.kind === 'multi' ? request.ops : [request]
+  const newBytesMax = ops[0]?.kind === 'check' ? MARK_BYTES : 0
   let addedNodes = 0
   let hasData = false
   for (const op of ops) {
@@ -27,7 +30,7 @@ export function growthOf(request: Request, tree: ZnodeTree): Growth {
     if (!('data' in op)) continue
     const bytes = op.data?.length ?? 0
     const node = tree.get(op.path)
-    let most = node === undefined ? 0 : (node.data?.length ?? 0) + NEUTRAL_BYTES
+    let most = node === undefined ? newBytesMax : (node.data?.length ?? 0) + NEUTRAL_BYTES
     if ('flags' in op) {
       addedNodes++
       if (op.flags === CREATE_FLAGS.ephemeral || op.flags === CREATE_FLAGS.ephemeralSequential) most = EPHEMERAL_BYTES

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
-import { QUEUES_ROOT } from '../../../src/task-model/queue-paths.ts'
+import { assign } from '../../../src/task-dispatcher/transitions.ts'
+import { QUEUES_ROOT, QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { Quota } from '../../simulation/space/quota.ts'
 import { link, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
@@ -60,6 +61,20 @@ test('an application that has left 2.5 MB free takes locks and saves small chang
     await time.advance(1000)
   }
   expect(await during(time, codeOf(client.setData('/checkpoint', new Uint8Array(800))))).toBe('QuotaExceeded')
+})
+
+test.each([false, true])('a task gets its lease with 2.5 MB free, if prefetched is %s', async (isPrefetched) => {
+  const { time, tab, quota, fill } = await stage()
+  const client = tab.client()
+  const paths = new QueuePaths('outbox')
+  const lease = { wid: 'w', id: 't', attempt: 0, workerVersion: -1, taskVersion: -1, isPrefetched }
+  const ops = assign(paths, -1, [lease])
+  for (const { op, path } of ops) if (op !== 'create') await during(time, client.create(path, null, { parents: true }))
+  await during(time, client.create(paths.mailbox('w'), null, { parents: true, ifMissing: true }))
+  await fill(client)
+  quota.bytes -= quota.free - 2.5e6
+  await time.advance(5000)
+  expect(await during(time, client.multi(ops))).toHaveLength(ops.length)
 })
 
 test('only the nodes of task queues reserve room for finishing', async () => {
