@@ -62,6 +62,8 @@ test('every example of the README, the guides and the docstrings compiles as str
     `${folder}/tsconfig.json`,
     JSON.stringify({ compilerOptions: options, include: ['*.ts', '*.tsx', '../../src/mesh/*.d.ts'] }),
   )
+  // Only `npm run test:real-engines` installs this package, and it runs the examples that use it.
+  writeFileSync(`${folder}/engines.d.ts`, "declare module 'onnxruntime-web'\n")
   let count = 0
   for (const { document, line, language, code } of [...COPIED_FROM.flatMap(codeBlocks), ...docstringExamples()]) {
     if (!/^(js|ts|tsx)$/.test(language)) continue
