@@ -20,8 +20,15 @@ interface Scene {
 interface DrainScene {
   readonly tabs: number
   readonly quota: number
-  /** If set, 40 tasks wait, and the application's cache leaves only so many bytes free. */
+  /** How many tasks wait. By default they fill the quota. */
+  readonly changes?: number
+  /** If set, the application's cache leaves only so many bytes free. */
   readonly leftByCache?: number
+  /**
+   * How many locks are taken first. They share the reserve with the tasks, and use 1.3 kB each where
+   * the browser frees deleted data late.
+   */
+  readonly locks?: number
 }
 
 const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
@@ -32,7 +39,8 @@ const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
   server: { tabs: [1, 1], quota: 25e6, items: 400, hasServer: true },
   'drain-one': { tabs: 1, quota: 20e6 },
   'drain-three': { tabs: 3, quota: 27e6 },
-  'drain-cache': { tabs: 1, quota: 20e6, leftByCache: 2.5e6 },
+  'drain-cache': { tabs: 1, quota: 20e6, leftByCache: 2.5e6, changes: 40, locks: 300 },
+  'locks-cache': { tabs: 1, quota: 20e6, leftByCache: 2.5e6, changes: 0, locks: 600 },
 }
 /** What may remain after the deletion, in bytes. */
 const REMAINDER = 8e6
@@ -68,9 +76,10 @@ async function demandHealthy(pages: readonly Page[]): Promise<void> {
   for (const page of pages) assert.doesNotMatch(String(await call(page, 'told')), /StorageFailed|WorkerFailed/)
 }
 
-async function drain(browser: Puppets, { tabs, quota, leftByCache }: DrainScene): Promise<string> {
+async function drain(browser: Puppets, scene: DrainScene): Promise<string> {
+  const { tabs, quota, leftByCache, changes = 100_000, locks = 0 } = scene
   const [first] = await openTabs(browser, quota, tabs, null)
-  const added = await call(first, 'addChanges', leftByCache === undefined ? 100_000 : 40)
+  const added = await call(first, 'addChanges', changes)
   // The journals are emptied two seconds after the last write.
   await sleep(2500)
   if (leftByCache !== undefined) await call(first, 'cache', quota - (await usage(first)) - leftByCache)
@@ -80,7 +89,7 @@ async function drain(browser: Puppets, { tabs, quota, leftByCache }: DrainScene)
 
   const pages = await openTabs(browser, quota, tabs, null)
   const [page] = pages
-  if (leftByCache !== undefined) await call(page, 'takeLocks', 600)
+  await call(page, 'takeLocks', locks)
   await call(page, 'send')
   for (let sent = 0, stalls = 0; sent < added; await sleep(500)) {
     const now = await call(page, 'sentSoFar')
