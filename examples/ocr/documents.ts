@@ -43,9 +43,9 @@ export function useDocuments(isWorking: boolean) {
   return { scans, isPending, error: worker.error ?? error }
 }
 
-/** Returns a document's pages as they arrive, and those that have failed. */
-export function usePages(keeper: Keeper, scan: Scan) {
-  const { progress, results: pages, isPending, error } = useJob<Page>(QUEUE, scan.id)
+/** Returns a document's failed pages and, while `isOpen`, the others as they arrive. */
+export function usePages(keeper: Keeper, scan: Scan, isOpen: boolean) {
+  const { progress, results: pages, isPending, error } = useJob<Page>(QUEUE, scan.id, { results: isOpen })
   const [failures, setFailures] = useState<readonly ItemFailure[]>([])
   useEffect(() => {
     if (!progress?.failed) return setFailures([])

@@ -1,5 +1,5 @@
 // Opens a PDF with pdf.js, in a page or in a Web Worker, from the application's own files.
-import { getDocument, type PDFPageProxy, PDFWorker } from 'pdfjs-dist/legacy/build/pdf.mjs'
+import { getDocument, OPS, PDFDataRangeTransport, type PDFPageProxy, PDFWorker } from 'pdfjs-dist/legacy/build/pdf.mjs'
 import workerUrl from 'pdfjs-dist/legacy/build/pdf.worker.min.mjs?url'
 import jbig2Url from 'pdfjs-dist/wasm/jbig2.wasm?url'
 import openjpegUrl from 'pdfjs-dist/wasm/openjpeg.wasm?url'
@@ -17,7 +17,7 @@ const FONT_URLS = import.meta.glob<string>('./*.{pfb,ttf}', {
 
 export interface Pdf {
   readonly pages: number
-  /** Resolves with null if the page is damaged. The first page has the number 1. */
+  /** Resolves with null if the page is damaged or has no content. The first page has the number 1. */
   render(number: number): Promise<Picture | null>
   close(): void
 }
@@ -63,10 +63,40 @@ function startWorker(): Promise<Worker> {
   })
 }
 
+/** Gives pdf.js only the parts that it requests, because every Web Worker opens the same large file. */
+class FileRanges extends PDFDataRangeTransport {
+  /** Rejects if a part cannot be read. pdf.js would wait for it forever. */
+  readonly failure: Promise<never>
+
+  constructor(file: Blob) {
+    super(file.size, null)
+    this.failure = new Promise((_, reject) => {
+      this.requestDataRange = (begin, end) => {
+        const part = file.slice(begin, end).arrayBuffer()
+        part.then((bytes) => this.onDataRange(begin, new Uint8Array(bytes))).catch(reject)
+      }
+    })
+  }
+}
+
+function isWhite(canvas: OffscreenCanvas): boolean {
+  const context = canvas.getContext('2d')!
+  for (let y = 0; y < canvas.height; y++)
+    if (context.getImageData(0, y, canvas.width, 1).data.some((value) => value < 255)) return false
+  return true
+}
+
+async function hasImage(page: PDFPageProxy): Promise<boolean> {
+  const { fnArray } = await page.getOperatorList({ intent: 'print' })
+  return [OPS.paintImageXObject, OPS.paintInlineImageXObject, OPS.paintImageMaskXObject].some((op) =>
+    fnArray.includes(op),
+  )
+}
+
 async function render(page: PDFPageProxy): Promise<Picture | null> {
   const { width, height } = page.getViewport({ scale: 1 })
   let isDamaged = false
-  const picture = await pictureOf(width, height, DPI / 72, (canvas) => {
+  const picture = await pictureOf(width, height, DPI / 72, async (canvas) => {
     const viewport = page.getViewport({ scale: canvas.width / width })
     // For a screen, pdf.js would wait for the animation frames of a window.
     const task = page.render({ canvas: canvas as unknown as HTMLCanvasElement, viewport, intent: 'print' })
@@ -75,19 +105,25 @@ async function render(page: PDFPageProxy): Promise<Picture | null> {
       isDamaged ||= [...page.objs].some(([, image]) => image === null)
       proceed()
     }
-    return task.promise
+    await task.promise
+    // pdf.js skips other damage with only a warning. A scan of a blank sheet still has its image.
+    isDamaged ||= isWhite(canvas) && !(await hasImage(page))
   })
   return isDamaged ? null : picture
 }
 
 /** Rejects with pdf.js's `PasswordException` or `InvalidPDFException` if the file is the cause. */
 export async function openPdf(file: Blob): Promise<Pdf> {
-  const [data, BinaryDataFactory] = await Promise.all([file.arrayBuffer(), loadDataFactory()])
+  const BinaryDataFactory = await loadDataFactory()
+  const range = new FileRanges(file)
+  const unlessUnreadable = <T>(work: Promise<T>): Promise<T> => Promise.race([work, range.failure])
   const port = await startWorker()
   const close = () => port.terminate()
   try {
-    const pdf = await getDocument({
-      data,
+    const loading = getDocument({
+      range,
+      disableAutoFetch: true,
+      disableStream: true,
       worker: PDFWorker.create({ port }),
       CanvasFactory,
       FilterFactory,
@@ -96,8 +132,13 @@ export async function openPdf(file: Blob): Promise<Pdf> {
       isEvalSupported: false,
       // With its own JPEG decoder, pdf.js finds the same damage in every browser.
       isImageDecoderSupported: false,
-    }).promise
-    return { pages: pdf.numPages, render: (number) => pdf.getPage(number).then(render, () => null), close }
+    })
+    const pdf = await unlessUnreadable(loading.promise)
+    return {
+      pages: pdf.numPages,
+      render: (number) => unlessUnreadable(pdf.getPage(number).then(render, () => null)),
+      close,
+    }
   } catch (error) {
     close()
     throw error

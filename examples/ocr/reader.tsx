@@ -56,7 +56,7 @@ export function Reader({ keeper }: { keeper: Keeper }) {
           </section>
         )}
         {scans.map((scan) => (
-          <ScanView key={scan.id} keeper={keeper} scan={scan} onProgress={onProgress} />
+          <ScanView key={scan.id} keeper={keeper} scan={scan} isNewest={scan === scans[0]} onProgress={onProgress} />
         ))}
       </div>
     </div>
@@ -66,7 +66,7 @@ export function Reader({ keeper }: { keeper: Keeper }) {
 function Loading() {
   const { bytes, hasFailed } = useLoading()
   if (hasFailed)
-    return <p role="alert">The text model could not be loaded. Check the connection; this page tries again.</p>
+    return <p role="alert">The text model could not be loaded. Check the connection, and retry any pages that fail.</p>
   if (bytes.length === 0) return null
   return <p>Loading the text model: {(Math.min(...bytes) / 1e6).toFixed(1)} MB so far…</p>
 }

@@ -11,8 +11,17 @@ import type { Scan } from './sources.ts'
 
 export type OnProgress = (id: string, progress: JobProgress | null) => void
 
-export function ScanView({ keeper, scan, onProgress }: { keeper: Keeper; scan: Scan; onProgress: OnProgress }) {
-  const { progress, pages, failures, isPending, error } = usePages(keeper, scan)
+interface Props {
+  readonly keeper: Keeper
+  readonly scan: Scan
+  readonly isNewest: boolean
+  readonly onProgress: OnProgress
+}
+
+export function ScanView({ keeper, scan, isNewest, onProgress }: Props) {
+  // An open document has all its pictures in memory, so older ones open only on request.
+  const [isOpen, setOpen] = useState(isNewest)
+  const { progress, pages, failures, isPending, error } = usePages(keeper, scan, isOpen)
   useEffect(() => {
     if (!isPending) onProgress(scan.id, progress)
   }, [scan.id, progress, isPending, onProgress])
@@ -21,7 +30,7 @@ export function ScanView({ keeper, scan, onProgress }: { keeper: Keeper; scan: S
   const read = all.flatMap((page, at) => (page ? { page, at } : []))
   const isWhole = read.length + (progress?.failed ?? 0) === scan.pages
   const isIncomplete = !isPending && progress?.inputs !== 'adding' && (progress?.total ?? 0) < scan.pages
-  const elsewhere = progress?.open === 0 ? progress.done - read.length : 0
+  const elsewhere = isOpen && progress?.open === 0 ? progress.done - read.length : 0
   const titleOf = (at: number) => `Page ${at + 1}${scan.photos[at] ? ` (${scan.photos[at]})` : ''}`
   const stem = scan.name.replace(/\.[a-z][a-z\d]{1,3}$/i, '')
   const confirmRemove = async () =>
@@ -32,7 +41,7 @@ export function ScanView({ keeper, scan, onProgress }: { keeper: Keeper; scan: S
       <header>
         <h2>{scan.photos.length > 1 ? `${scan.name} and ${scan.photos.length - 1} more` : scan.name}</h2>
         <p className="hint">
-          {read.length} of {count(scan.pages, 'page')}
+          {isOpen ? read.length : (progress?.done ?? 0)} of {count(scan.pages, 'page')}
         </p>
       </header>
       <div className="buttons">
@@ -45,6 +54,7 @@ export function ScanView({ keeper, scan, onProgress }: { keeper: Keeper; scan: S
           </>
         )}
         {(failures.length > 0 || elsewhere > 0) && <Action run={() => retry(keeper, scan)}>Retry missing pages</Action>}
+        <Action run={async () => setOpen(!isOpen)}>{isOpen ? 'Close' : 'Open'}</Action>
         <Action run={confirmRemove}>Delete</Action>
       </div>
       <p className="hint">{elsewhere > 0 && `Fetching ${count(elsewhere, 'page')} from your devices…`}</p>

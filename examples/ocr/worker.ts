@@ -17,7 +17,7 @@ serveTasks<Tasks>({
     const open = () => openPdf(shared.pdf!)
     const pdf = await setup(open, ({ close }) => close(), { key: 'pdf' })
     const picture = await pdf.render(page)
-    if (picture === null) throw new NonRetryable('is damaged in the PDF file')
+    if (picture === null) throw new NonRetryable('is damaged or empty in the PDF file')
     return recognize(picture)
   },
 })

@@ -1,7 +1,8 @@
 // Operates the OCR example as a user does, with the real pdf.js and tesseract.js.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
-import { drawPages, lockedPdf, plainTexts, scanOf, typedPdf } from '../fixtures/scans.ts'
+import sharp from 'sharp'
+import { drawPages, lockedPdf, plainTexts, scanOf, typedPdf, withoutObjectOf } from '../fixtures/scans.ts'
 import { checkAppearance } from './appearance.ts'
 import { test } from './applications.ts'
 import { linkFrom, press } from './converter.ts'
@@ -73,7 +74,9 @@ for (const { count, lines, tag } of [
         await expect(page.getByRole('status')).toContainText(ended, { timeout: 180_000 })
         await expect(textsOf(page)).toHaveCount(count - 1)
         expect((await textsOf(page).allTextContents()).map(linesOf)).toEqual(plain.toSpliced(damaged, 1).map(linesOf))
-        await expect(page.locator('.failures li')).toHaveText([`Page ${damaged + 1}: is damaged in the PDF file`])
+        await expect(page.locator('.failures li')).toHaveText([
+          `Page ${damaged + 1}: is damaged or empty in the PDF file`,
+        ])
       }
       await expect(devices).toContainText([/ready [1-9]/, /ready [1-9]/])
       const whole = plain.with(damaged, `[Page ${damaged + 1} could not be read.]\n`)
@@ -120,6 +123,38 @@ test('the OCR tool names the cause if it cannot open a file, and reads photos as
   await expect(textsOf(page)).toHaveText(['The font of this letter is not embedded'])
   await expect(page.getByRole('status')).toContainText(/1 of 1 pages read.*so you can reload/)
   expect(loads, 'one model serves both documents').toBe(1)
+})
+
+test('the OCR tool tells a lost picture from a blank sheet, and opens older documents on request', async ({
+  ocrTool,
+  tabs,
+}) => {
+  const [page] = (await tabs(1)) as [Page]
+  const [first, lost] = (await drawPages(page, 2, 2)) as [Buffer, Buffer]
+  const a4 = await sharp(first).extend({ right: 1080, bottom: 3108, background: '#f6f3ec' }).jpeg().toBuffer()
+  const blank = await sharp(lost).linear(0, 255).jpeg().toBuffer()
+  await prepare(page)
+  await page.goto(ocrTool)
+  const input = page.getByLabel('Choose files')
+  await input.setInputFiles(pdf('old.pdf', withoutObjectOf(await scanOf([a4, lost, blank]), lost)))
+  await expect(page.getByRole('status')).toContainText('2 of 3 pages read, 1 failed.')
+  await expect(page.locator('.failures li')).toHaveText(['Page 2: is damaged or empty in the PDF file'])
+  await expect(page.locator('.pages li')).toContainText(['sheet 1 of', 'No text was found'])
+
+  const path = await download(page, 'Download searchable PDF')
+  expect(execFileSync('pdfimages', ['-list', path], { encoding: 'utf8' })).toMatch(/ 2480 +3508 .*\n.* 1400 +400 /)
+  // The first word was drawn 100 pixels from the left, on a baseline at 170 pixels.
+  const corner = ['-l', '1', '-r', '300', '-x', '90', '-y', '120', '-W', '110', '-H', '70']
+  expect(execFileSync('pdftotext', [...corner, path, '-'], { encoding: 'utf8' })).toMatch(/^This?\b/)
+
+  // The new document can only be read after the reload.
+  await page.getByLabel('Read on this device').uncheck()
+  await input.setInputFiles(pdf('new.pdf', await scanOf([lost])))
+  await expect(page.getByRole('status')).toContainText(/2 of 4 .* so you can reload/)
+  await page.reload()
+  await expect(textsOf(page)).toHaveText([/sheet 2 of/])
+  await press(page, 'Open')
+  await expect(textsOf(page)).toHaveText([/sheet 2 of/, /sheet 1 of/])
 })
 
 test('the OCR tool reports a model that does not load, and a volunteer reads instead @slow', async ({
