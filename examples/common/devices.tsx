@@ -20,12 +20,18 @@ interface Device {
   readonly isOwn?: boolean
 }
 
-/** Announces this page, and returns an entry for each open page of the user's devices. */
-export function useDevices(keeper: Keeper, isWorking: boolean): Device[] {
+/** Returns the id of this browser, once it is known. */
+export function useDeviceId(keeper: Keeper): string | undefined {
   const [id, setId] = useState<string>()
   useEffect(() => {
     keeper.inspect().then(({ browser }) => setId(browser), console.warn)
   }, [keeper])
+  return id
+}
+
+/** Announces this page, and returns an entry for each open page of the user's devices. */
+export function useDevices(keeper: Keeper, isWorking: boolean): Device[] {
+  const id = useDeviceId(keeper)
   const group = id === undefined ? null : 'devices'
   useMembership(group, { id, name: deviceName, isWorking })
   return useMembers<Device>(group).members.flatMap(({ data }) => (data ? { ...data, isOwn: data.id === id } : []))

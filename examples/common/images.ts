@@ -27,7 +27,8 @@ export async function decode(photo: File): Promise<ImageBitmap> {
   } catch {
     const format = await formatOf(photo)
     if (format === undefined) throw new NonRetryable('cannot be read as an image')
-    if (format === 'HEIC') throw new NonRetryable('is a HEIC photo, which this browser cannot read. Try Safari')
+    if (format === 'HEIC')
+      throw new NonRetryable('is a HEIC photo, which this browser cannot read. Retry with only Safari working')
     throw new NonRetryable(`is damaged, or this browser cannot read this kind of ${format} file`)
   }
 }

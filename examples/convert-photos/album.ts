@@ -22,6 +22,8 @@ export interface Selection {
   /** The id of the job, and the name of the node. */
   readonly id: string
   readonly addedAt: number
+  /** The id of the device that has added the files. */
+  readonly addedBy?: string
   readonly settings?: Settings
   /** The job's inputs, in their order. */
   readonly photos: readonly Entry[]
@@ -30,6 +32,9 @@ export interface Selection {
 }
 
 type Entry = readonly [path: string, size: number]
+
+/** The node with the space that a selection saves. */
+export const savingsPath = ({ id, addedAt }: Selection): string => `/savings/${id}-${addedAt}`
 
 export interface Converted {
   readonly index: number
@@ -56,7 +61,8 @@ export async function addFiles(
   const known = new Set(album.flatMap(({ photos, skipped }) => [...photos, ...skipped]).map(String))
   const fresh = entries.filter((entry) => !known.has(String(entry)))
   if (fresh.length > 0) {
-    const selection = await select(fresh, settings, (entry) => fileOf(entry)!)
+    const { browser } = await keeper.inspect()
+    const selection = { ...(await select(fresh, settings, (entry) => fileOf(entry)!)), addedBy: browser }
     if (selection.photos.length > 0) jobs.push(await start(selection))
     await keeper.create(`${ALBUM}/${selection.id}`, JSON.stringify(selection), { parents: true, ifMissing: true })
   }
@@ -66,9 +72,22 @@ export async function addFiles(
 
 /** A file that only claims to be a photo is included, so that the page names it as a failure. */
 async function isPhoto(file: File): Promise<boolean> {
-  if (file.type.startsWith('image/') && file.type !== 'image/svg+xml') return true
+  if (file.type === 'image/jpeg') return true
   // The job names a file that cannot be read.
-  return formatOf(file).then(Boolean, () => true)
+  const format = await formatOf(file).catch(() => 'unreadable')
+  // Most RAW formats begin like TIFF. Few browsers decode them, and they are too large to store in vain.
+  if (format === 'TIFF') return decodesTiff(file)
+  return format !== undefined || (file.type.startsWith('image/') && file.type !== 'image/svg+xml')
+}
+
+let hasDecodedTiff = false
+
+async function decodesTiff(file: File): Promise<boolean> {
+  if (hasDecodedTiff) return true
+  const image = await createImageBitmap(file).catch(() => null)
+  image?.close()
+  hasDecodedTiff = image !== null
+  return hasDecodedTiff
 }
 
 /** The same files get the same id, so dropping a folder twice starts only one job. */
@@ -121,4 +140,5 @@ export async function retry(keeper: Keeper): Promise<void> {
 export async function clear(keeper: Keeper, album: readonly Selection[]): Promise<void> {
   const jobs = await keeper.queue(QUEUE).jobs()
   await Promise.all([...jobs.map((job) => job.delete()), ...album.map(({ id }) => keeper.delete(`${ALBUM}/${id}`))])
+  await Promise.all(album.map((selection) => keeper.cell(savingsPath(selection)).delete()))
 }

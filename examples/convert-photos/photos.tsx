@@ -79,7 +79,8 @@ export function Photos({ keeper }: { keeper: Keeper }) {
         <h2>Album</h2>
         {album.length === 0 && (
           <p className="hint">
-            Your converted photos appear here. They have no metadata, such as date and place, so keep your originals.
+            Your converted photos appear here. They have no metadata, such as date and place, and an animation keeps
+            only its first frame, so keep your originals.
           </p>
         )}
         {album.map((selection) => (
@@ -119,7 +120,10 @@ function Selected({ keeper, selection, onChange }: { keeper: Keeper; selection: 
           ? `Not all of the ${count(photos.length, 'photo')} that start with ${photos[0]![0]} are stored. Choose them again to continue.`
           : error?.message}
       </p>
-      <Names title={`${count(skipped.length, 'file')} skipped (not an image)`} lines={skipped.map(([path]) => path)} />
+      <Names
+        title={`${count(skipped.length, 'file')} skipped (no image that this browser reads)`}
+        lines={skipped.map(([path]) => path)}
+      />
       <Names title={`${count(failed.length, 'photo')} failed`} lines={failed} />
       <Thumbnails keeper={keeper} selection={selection} done={progress?.done ?? 0} />
     </>

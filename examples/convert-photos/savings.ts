@@ -1,8 +1,10 @@
 // Compares the sizes of the converted photos with those of their originals.
 import { useEffect, useState } from 'react'
 import type { JobProgress, Keeper } from 'tabkeeper'
+import { useValue } from 'tabkeeper/react'
+import { useDeviceId } from '../common/devices.tsx'
 import { count } from '../common/status.ts'
-import { converted, type Selection } from './album.ts'
+import { converted, type Selection, savingsPath } from './album.ts'
 
 /** The number of compared photos, and their sizes in bytes. */
 export interface Savings {
@@ -21,11 +23,21 @@ const sum = (a: Savings, b: Savings): Savings => ({
   after: a.after + b.after,
 })
 
-/** Reads the results of a selection as they arrive, and keeps only their sizes. */
+/**
+ * Returns the savings of a selection. The device that has added it gets all results anyway, so that
+ * one sums their sizes. It stores the sum, so that other devices and later visits fetch no photo.
+ */
 export function useSavings(keeper: Keeper, selection: Selection, progress: JobProgress | null): Savings {
   const [savings, setSavings] = useState(NONE)
   const [counted] = useState(() => new Set<number>())
-  const isBehind = progress !== null && (progress.open > 0 || savings.photos < progress.done)
+  const [stored, store, { isPending }] = useValue(savingsPath(selection), NONE)
+  const best = savings.photos > stored.photos ? savings : stored
+  const device = useDeviceId(keeper)
+  const isCounting = !isPending && (selection.addedBy ?? device) === device
+  const isBehind = isCounting && progress !== null && (progress.open > 0 || best.photos < progress.done)
+  useEffect(() => {
+    if (!isBehind && savings.photos > 0) store((old) => (savings.photos > old.photos ? savings : old))
+  }, [isBehind, savings, store])
   useEffect(() => {
     if (!isBehind) return
     const stop = new AbortController()
@@ -46,7 +58,7 @@ export function useSavings(keeper: Keeper, selection: Selection, progress: JobPr
     void follow()
     return () => stop.abort()
   }, [keeper, selection, counted, isBehind])
-  return savings
+  return best
 }
 
 function sizeText(bytes: number): string {

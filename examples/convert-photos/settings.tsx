@@ -24,7 +24,9 @@ export function SettingsFields({ settings, set }: { settings: Settings; set: (se
           <option value="50">Low</option>
         </select>
       </label>
-      <p className="hint">These apply to the photos that you add next.</p>
+      <p className="hint">
+        These apply to the photos that you add next. To convert the same photos again, clear the album.
+      </p>
     </div>
   )
 }

@@ -42,7 +42,11 @@ test('the photo converter takes what the browser decodes, keeps colours, scales,
     file('a.avif', 'image/avif', await plain('#2060c0').avif().toBuffer()),
     file('g.gif', 'image/gif', await plain('#2060c0').gif().toBuffer()),
     file('w.webp', 'image/webp', await plain('#2060c0').webp().toBuffer()),
-    file('panorama.jpg', 'image/jpeg', await plain('#2060c0', 17_000, 260).jpeg().toBuffer()),
+    file(
+      'panorama.jpg',
+      'image/jpeg',
+      await plain('white', 16_900, 220).extend({ right: 100, bottom: 40, background: '#2060c0' }).jpeg().toBuffer(),
+    ),
   ]
   await page
     .getByLabel('Choose photos')
@@ -50,12 +54,13 @@ test('the photo converter takes what the browser decodes, keeps colours, scales,
       ...photos,
       file('cut.jpg', 'image/jpeg', jpeg.subarray(0, -20)),
       file('phone.heic', 'image/heic', Buffer.from('\0\0\0\x18ftypheic\0\0\0\0mif1heic')),
+      file('raw.dng', 'image/x-adobe-dng', await plain('#2060c0').tiff().toBuffer()),
       file('film.mov', 'video/quicktime', Buffer.from('\0\0\0\x14ftypqt  \0\0\0\0qt  ')),
       ...['._poppy.jpg', '.DS_Store', 'Thumbs.db'].map((name) => file(name, 'image/jpeg', Buffer.from('system'))),
     ])
   await expect(page.getByRole('status')).toContainText('10 of 12 photos converted, 2 failed.')
   await expect(page.locator('details')).toHaveText([
-    '1 file skipped (not an image)film.mov',
+    '2 files skipped (no image that this browser reads)film.mov raw.dng',
     /^2 photos failedcut\.jpg: is damaged.*\sphone\.heic: is a HEIC photo/,
   ])
 
@@ -76,6 +81,11 @@ test('the photo converter takes what the browser decodes, keeps colours, scales,
   for (const name of ['misnamed', 'bare', 'a', 'g', 'w', 'panorama']) await expectColour(result(name), [32, 96, 192])
   expect(await sharp(result('print')).metadata()).toMatchObject({ format: 'webp', width: 64 })
   expect(await sharp(result('panorama')).metadata()).toMatchObject({ width: 16_383, height: 251 })
+  const above = await sharp(result('panorama'))
+    .extract({ left: 16_000, top: 190, width: 1, height: 1 })
+    .png()
+    .toBuffer()
+  await expectColour(above, [255, 255, 255])
   // A colour that sRGB has needs no profile. Any other keeps its values in Display P3.
   await expectColour(result('poppy'), [224, 32, 32])
   await expectColour(result('neon'), [0, 204, 0, 255])

@@ -28,6 +28,7 @@ test('the photo converter: a folder, a second device and a volunteer, a reload, 
   for (const name of ['broken.jpg', 'notes.txt']) writeFileSync(join(folder, name), 'no photo')
   const showsAll = async (page: Page): Promise<void> => {
     await expect(page.getByRole('status')).toContainText('8 of 9 photos converted, 1 failed')
+    await expect(page.locator('#savings')).toContainText('in 8 photos')
     await page.evaluate(() => scrollTo(0, 0))
     await expect(page.locator('#results img')).toHaveCount(8)
     await expect(page.locator('#results img').first()).toHaveJSProperty('naturalWidth', 320)
@@ -94,7 +95,7 @@ test('the photo converter takes more photos during a job, lets a device leave, a
   const input = laptop.getByLabel('Choose photos')
   const status = laptop.getByRole('status')
   await input.setInputFiles({ name: '<b>.txt', mimeType: 'text/plain', buffer: Buffer.from('other') })
-  await expect(laptop.locator('details')).toHaveText('1 file skipped (not an image)<b>.txt')
+  await expect(laptop.locator('details')).toHaveText('1 file skipped (no image that this browser reads)<b>.txt')
   await input.setInputFiles(turned.slice(0, 1))
   await expect(status).toContainText(/1 of 1 .* download later/)
 
