@@ -175,6 +175,13 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
     'line.pace.duration',
   ),
   forecast(
+    'first-fetch-forgotten',
+    'a new worker seems fast once its first task has started',
+    'task-dispatcher/tail',
+    'value?.leasedAt',
+    'value?.startsAt',
+  ),
+  forecast(
     'backlog-uncounted',
     'the tail rule ignores the results that a worker has yet to deliver',
     'task-dispatcher/tail',

@@ -73,6 +73,27 @@ test.each([
   expect(state.orders(0).assigns[0]?.wid).toBe(wid)
 })
 
+test.each([
+  [500, ['new']],
+  [10_000, []],
+])('after a first fetch of %i ms, the last task goes to %j', (fetch, wids) => {
+  const state = new DispatcherState(null, true)
+  const add = (id: string, order: number): void =>
+    void state.record({ ...newFacts(id, order), files: [{ id, size: MB }], mayPrefetch: true })
+  const lease = { wid: 'new', id: 'first', attempt: 0 }
+  state.worker('new', WORKER, 0)
+  add('first', 1)
+  state.orders(0)
+  state.lease(lease, true)
+  state.tick(fetch)
+  state.worker('fast', { ...WORKER, pace: PACE }, 0)
+  add('second', 2)
+  state.lease({ wid: 'fast', id: 'second', attempt: 0 })
+  state.leaseStarted(lease)
+  add('last', 3)
+  expect(state.orders(fetch).assigns.map(({ wid }) => wid)).toEqual(wids)
+})
+
 test('a worker gets none of the last tasks while earlier results would hold it up', () => {
   const state = new DispatcherState(null)
   state.worker('fast', { ...WORKER, pace: PACE }, 0)
