@@ -180,7 +180,7 @@ export class FileLink {
     const drop = (): void => {
       if (spare.state === 'wanted') return
       spare.state = 'dropped'
-      for (const tag of this.#out.withdraw(spare)) this.#send({ kind: 'refusal', tag, why: DROPPED })
+      for (const { tag } of this.#out.withdraw(spare)) this.#send({ kind: 'refusal', tag, why: DROPPED })
     }
     // While the peer waits for the file, a `wanted` follows each progress message.
     const progressed = (bytes: number): void => {
@@ -247,9 +247,12 @@ export class FileLink {
   }
 
   #send(message: Message, turn = 0, spare?: SpareTransfer): void {
-    const { tag } = message
+    this.#push(encodeMessage(message), message.tag, turn, spare)
+  }
+
+  #push(bytes: Uint8Array, tag: number, turn: number, spare?: SpareTransfer): void {
     if (spare?.state === 'dropped') this.#send({ kind: 'refusal', tag, why: DROPPED })
-    else if (this.#open) this.#out.push(encodeMessage(message), { tag, turn, spare })
+    else if (this.#open) this.#out.push(bytes, { tag, turn, spare })
   }
 
   /** Handles an incoming frame. */
@@ -281,8 +284,7 @@ export class FileLink {
       if (message.kind === 'answer' || message.kind === 'refusal') this.#late.delete(message.tag)
     } else if (message.kind === 'wanted') {
       const spare = this.#spares.get(asked.id)
-      if (spare !== undefined) Object.assign(spare, { state: 'wanted', reports: 0 })
-      this.#parts.uplink.pump()
+      if (spare !== undefined) this.#promote(spare)
     } else if (message.kind === 'progress') {
       asked.progressAt = this.#now()
       // The peer has started to work, so the default timeout replaces the one passed to `ask`.
@@ -290,6 +292,25 @@ export class FileLink {
       asked.onProgress?.(message.bytes)
     } else if (message.kind === 'answer') this.#pending.take(message.tag)?.resolve(message.bytes)
     else this.#pending.take(message.tag)?.reject(errorOf(`The browser of replica ${this.peer.replica}`, message.why))
+  }
+
+  /**
+   * Makes a spare copy wanted. Its pieces queue again, because they were requested long ago, and
+   * would otherwise overtake the files that were wanted first.
+   */
+  #promote(spare: Spare): void {
+    const { uplink } = this.#parts
+    const turn = uplink.nextTurn()
+    for (const { bytes, tag } of spare.state === 'wanted' ? [] : this.#out.withdraw(spare))
+      this.#inTurn(() => this.#push(bytes, tag, turn, spare))
+    spare.state = 'wanted'
+    spare.reports = 0
+    uplink.pump()
+  }
+
+  /** Calls `send` when the wanted pieces before it have almost left. */
+  #inTurn(send: () => unknown): void {
+    this.#answering = this.#answering.then(send).then(() => this.#out.drained())
   }
 
   /** Answers a request from the peer, with the data or with a refusal. */
@@ -308,6 +329,7 @@ export class FileLink {
         .then((bytes): Message => ({ kind: 'answer', tag, bytes }))
         .catch((error: unknown): Message => ({ kind: 'refusal', tag, why: refusalOf(error) as FileRefusal }))
       this.#unanswered--
+      if (ask.kind === 'list' && message.kind === 'answer' && !this.isCopying(ask.id)) this.#out.expectRequests()
       this.#send(message, turn, ask.kind === 'piece' ? this.#spares.get(ask.id) : undefined)
       // The encoded message has its own copy of the piece, so free the original. A list is not
       // freed, because the store reuses it.
@@ -318,7 +340,7 @@ export class FileLink {
     const enqueue = (): void => {
       // The peer cannot request a file's pieces, and so take its turn, before it has the list.
       if (ask.kind === 'list') void work()
-      else this.#answering = this.#answering.then(work).then(() => this.#out.drained())
+      else this.#inTurn(work)
     }
     const ready = this.#parts.ready(ask)
     if (ready === undefined) enqueue()

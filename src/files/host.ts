@@ -260,6 +260,8 @@ export class FileHost implements FileKeeper {
     const { onProgress, onWaiting = () => undefined, isShared } = options
     const fetch = { id: ref.id }
     this.#wanted.add(fetch)
+    // If the file is arriving as a spare copy, the report makes its sender stop yielding.
+    this.#transfers.get(ref.id)?.transfer.reportProgress()
     const stored = this.#obtain(ref, {
       signal,
       onWaiting,

@@ -4,12 +4,13 @@ import { LIMITS } from '../base/limits.ts'
 const LEAST = 64 * 1024
 const MOST = 2 * 1024 * 1024
 /**
- * The bounds of the target queueing delay, in milliseconds. Within them, the target is half of the
- * round-trip time. The target is kept low, because heartbeats and writes wait in the same network
- * queues, and because many routers drop packets from a longer queue.
+ * The bounds of the target queueing delay, in milliseconds. Within them, the target is TARGET_SHARE
+ * of the round-trip time. The target is kept low, because heartbeats and writes wait in the same
+ * network queues, and because many routers drop packets from a longer queue.
  */
 const TARGET_MIN = 3
-const TARGET_MAX = 40
+const TARGET_MAX = 30
+const TARGET_SHARE = 0.375
 
 /**
  * A thread that waits for a core delays frames just as a queue does, but only some of them. So a
@@ -23,7 +24,7 @@ const KEPT_IN_DOUBT = 0.875
 const FRAME_MS = 5
 
 /** Returns the target queueing delay for a link with this minimum round-trip time. */
-export const targetDelay = (base: number): number => Math.min(TARGET_MAX, Math.max(TARGET_MIN, base / 2))
+export const targetDelay = (base: number): number => Math.min(TARGET_MAX, Math.max(TARGET_MIN, base * TARGET_SHARE))
 
 /** The measurement from one acknowledged frame. Times are in milliseconds. */
 export interface DelaySample {

@@ -159,6 +159,11 @@ export class Transfer {
     return now - askedAt < (now - at) / (this.#here.size - pieces + 1)
   }
 
+  /** Calls `onProgress` with the bytes that are stored. */
+  reportProgress(): void {
+    this.#parts.onProgress(this.#stored)
+  }
+
   /** Stops waiting for the requested pieces, so that the best source is asked for them. */
   askAgain(): void {
     this.#requests.abort()
@@ -303,7 +308,7 @@ export class Transfer {
         this.#here.add(index)
         this.#progressed()
         release(bytes)
-        this.#parts.onProgress(this.#stored)
+        this.reportProgress()
       } finally {
         if (isStored) missing.stored(index)
         else missing.failed(index)

@@ -37,6 +37,8 @@ const PAUSE_MAX = 50
 const RELEASED_TOGETHER = 32
 /** Spare copies yield for this many milliseconds after wanted data, because more will follow. */
 const CONTENDED_FOR = 2000
+/** In target delays. With 1, a yielding copy would be paced at exactly the line's rate. */
+const SPARE_SLACK = 1.3
 
 /** A spare copy in progress. It is `wanted` once a worker or reader at the peer waits for it. */
 export interface SpareTransfer {
@@ -99,10 +101,13 @@ export class Uplink {
       if (sender.wanted > SMALL) this.#wantedAt = now
     }
     for (let sender = this.#next(inFlight, now); sender !== null; sender = this.#next(inFlight, now)) {
+      const base = sender.base ?? 0
+      // Pacing spreads one window evenly over one round trip. The window includes a queue, so a
+      // yielding copy takes longer for it, or it would keep stopping for its own delay.
+      const period = sender.wanted === 0 && this.#isContended(now) ? base + SPARE_SLACK * targetDelay(base) : base
       const bytes = sender.sendFrame(inFlight, now)
       inFlight += bytes
-      // Pacing: spread one window of bytes evenly over one round trip.
-      this.#nextAt = Math.max(this.#nextAt, now) + (bytes * (sender.base ?? 0)) / this.window.bytes
+      this.#nextAt = Math.max(this.#nextAt, now) + (bytes * period) / this.window.bytes
     }
   }
 
@@ -119,13 +124,18 @@ export class Uplink {
       // Only small (urgent) messages bypass the window and the pacing.
       let at = sender.isUrgent ? sender.pausedUntil : Math.max(sender.pausedUntil, openAt)
       const turn = sender.turn(now)
-      const yields = turn === Number.POSITIVE_INFINITY && now - this.#wantedAt < CONTENDED_FOR && !sender.isPathIdle
+      const yields = turn === Number.POSITIVE_INFINITY && this.#isContended(now) && !sender.isPathIdle
       // One frame in each round trip finds out when the delay has ended.
       if (yields) at = Math.max(at, sender.sentAt + (sender.base ?? 0))
+      at = Math.max(at, sender.heldUntil)
       if (at > now) this.#wakeAt(at, now)
       else if (next === null || turn < next.turn(now)) next = sender
     }
     return next
+  }
+
+  #isContended(now: number): boolean {
+    return now - this.#wantedAt < CONTENDED_FOR
   }
 
   /** Frees the memory of a frame that is not needed any more. */
@@ -191,6 +201,8 @@ export class FrameSender {
   #waitsSince = 0
   /** Until when a new link measures `base`, which it cannot do while it waits for its turn. */
   #measuresUntil = Number.POSITIVE_INFINITY
+  /** Until when wanted requests are expected. Infinity until the message that causes them has left. */
+  #expectsUntil = Number.NEGATIVE_INFINITY
   /** The total number of bytes sent. */
   #sent = 0
   #onDrained = (): void => undefined
@@ -226,6 +238,19 @@ export class FrameSender {
     return this.#out.bytes > 0 && this.#out.bytes <= SMALL
   }
 
+  /**
+   * Until when the link may not begin its next piece. A spare piece cannot be interrupted, so it
+   * waits while the peer is about to request wanted ones.
+   */
+  get heldUntil(): number {
+    return this.#out.bytes === 0 && this.wanted === 0 ? this.#expectsUntil : Number.NEGATIVE_INFINITY
+  }
+
+  /** Notes that the peer will request wanted pieces when it has the message that is queued next. */
+  expectRequests(): void {
+    this.#expectsUntil = Number.POSITIVE_INFINITY
+  }
+
   get canSend(): boolean {
     return this.#out.bytes + this.#answers.length > 0 && this.#channel.bufferedBytes < this.#window.bytes
   }
@@ -246,11 +271,11 @@ export class FrameSender {
     this.#uplink.pump()
   }
 
-  /** Removes the answers of a spare copy that have not begun, and returns their tags. */
-  withdraw(spare: SpareTransfer): readonly number[] {
+  /** Removes the answers of a spare copy that have not begun, and returns them. */
+  withdraw(spare: SpareTransfer): readonly Answer[] {
     const withdrawn = this.#answers.filter((answer) => answer.spare === spare)
     for (const answer of withdrawn) this.#answers.splice(this.#answers.indexOf(answer), 1)
-    return withdrawn.map(({ tag }) => tag)
+    return withdrawn
   }
 
   /** Resolves when less than one wanted piece is waiting to be sent. */
@@ -272,6 +297,7 @@ export class FrameSender {
     const frame = this.#out.next(bytesMax) as Uint8Array
     const { length } = frame
     this.#hasSmall &&= this.#out.bytes > 0
+    if (this.#out.bytes === 0) this.#expectsUntil = Math.min(this.#expectsUntil, now + 2 * (this.base ?? 0))
     this.#sent += length
     this.sentAt = now
     if (length > SMALL && this.#channel.bufferedBytes < UNACKNOWLEDGED) this.#waitsSince = now
@@ -319,7 +345,7 @@ export class FrameSender {
     this.base = base
     this.rate = Math.max(this.rate, onLink / Math.max(took, 1))
     const delay = took - base
-    this.isPathIdle = !isFirst && delay < targetDelay(base) / 4
+    this.isPathIdle = !isFirst && delay < targetDelay(base) / 3
     // The link's window tolerates twice the delay. Otherwise the queue that the shared window
     // permits would keep it from growing, and the link could not use its turn.
     this.#window.sample({ base, delay: delay / 2, inFlight: onLink }, now)

@@ -187,4 +187,6 @@ it('a spare copy keeps the queue short between wanted pieces of its own link', a
     }
   }
   expect(queues.reduce((sum, ms) => sum + ms) / queues.length).toBeLessThan(20)
+  // It still uses most of the line.
+  expect(device.sent / (2500 * world.now)).toBeGreaterThan(0.64)
 })
