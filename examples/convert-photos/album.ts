@@ -58,7 +58,10 @@ export async function addFiles(
   // With a known id, `map` adds only the inputs that are missing, such as after a reload.
   const jobs = await Promise.all(album.filter(({ photos }) => photos.length > 0 && photos.every(fileOf)).map(start))
 
-  const known = new Set(album.flatMap(({ photos, skipped }) => [...photos, ...skipped]).map(String))
+  const known = new Set(album.flatMap(({ photos }) => photos).map(String))
+  // This browser may read a file that another one has skipped.
+  for (const entry of album.flatMap(({ skipped }) => skipped).filter(fileOf))
+    if (!(await isPhoto(fileOf(entry)!))) known.add(String(entry))
   const fresh = entries.filter((entry) => !known.has(String(entry)))
   if (fresh.length > 0) {
     const { browser } = await keeper.inspect()
@@ -98,14 +101,14 @@ async function select(
 ): Promise<Selection> {
   const bytes = new TextEncoder().encode(JSON.stringify(entries))
   if (bytes.length > SELECTION_BYTES_MAX) throw new Error('These are too many files. Add them in several parts.')
-  const id = new DataView(await crypto.subtle.digest('SHA-256', bytes)).getBigUint64(0).toString(36)
+  const hash = new DataView(await crypto.subtle.digest('SHA-256', bytes)).getBigUint64(0).toString(36)
   const photos: Entry[] = []
   const skipped: Entry[] = []
   for (const entry of entries) {
     if (await isPhoto(fileOf(entry))) photos.push(entry)
     else skipped.push(entry)
   }
-  return { id, addedAt: Date.now(), settings, photos, skipped }
+  return { id: `${hash}-${photos.length}`, addedAt: Date.now(), settings, photos, skipped }
 }
 
 /** Yields the results, by default in order. The library fetches only a few ahead of the caller. */
@@ -140,5 +143,6 @@ export async function retry(keeper: Keeper): Promise<void> {
 export async function clear(keeper: Keeper, album: readonly Selection[]): Promise<void> {
   const jobs = await keeper.queue(QUEUE).jobs()
   await Promise.all([...jobs.map((job) => job.delete()), ...album.map(({ id }) => keeper.delete(`${ALBUM}/${id}`))])
-  await Promise.all(album.map((selection) => keeper.cell(savingsPath(selection)).delete()))
+  for (const path of album.map(savingsPath))
+    await keeper.delete(path).catch((error) => error.code === 'NoNode' || Promise.reject(error))
 }

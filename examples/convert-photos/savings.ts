@@ -26,6 +26,7 @@ const sum = (a: Savings, b: Savings): Savings => ({
 /**
  * Returns the savings of a selection. The device that has added it gets all results anyway, so that
  * one sums their sizes. It stores the sum, so that other devices and later visits fetch no photo.
+ * They show no savings until that device has seen the job's end.
  */
 export function useSavings(keeper: Keeper, selection: Selection, progress: JobProgress | null): Savings {
   const [savings, setSavings] = useState(NONE)

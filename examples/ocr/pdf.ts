@@ -65,16 +65,24 @@ function startWorker(): Promise<Worker> {
 
 /** Gives pdf.js only the parts that it requests, because every Web Worker opens the same large file. */
 class FileRanges extends PDFDataRangeTransport {
-  /** Rejects if a part cannot be read. pdf.js would wait for it forever. */
-  readonly failure: Promise<never>
+  readonly #file: Blob
+  #onFailure = (_: unknown): void => {}
 
   constructor(file: Blob) {
     super(file.size, null)
-    this.failure = new Promise((_, reject) => {
-      this.requestDataRange = (begin, end) => {
-        const part = file.slice(begin, end).arrayBuffer()
-        part.then((bytes) => this.onDataRange(begin, new Uint8Array(bytes))).catch(reject)
-      }
+    this.#file = file
+  }
+
+  override requestDataRange(begin: number, end: number): void {
+    const part = this.#file.slice(begin, end).arrayBuffer()
+    part.then((bytes) => this.onDataRange(begin, new Uint8Array(bytes))).catch((error) => this.#onFailure(error))
+  }
+
+  /** Rejects if a part cannot be read, because pdf.js would wait forever. One call at a time. */
+  guard<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#onFailure = reject
+      work.then(resolve, reject)
     })
   }
 }
@@ -88,6 +96,7 @@ function isWhite(canvas: OffscreenCanvas): boolean {
 
 async function hasImage(page: PDFPageProxy): Promise<boolean> {
   const { fnArray } = await page.getOperatorList({ intent: 'print' })
+  page.cleanup()
   return [OPS.paintImageXObject, OPS.paintInlineImageXObject, OPS.paintImageMaskXObject].some((op) =>
     fnArray.includes(op),
   )
@@ -116,7 +125,6 @@ async function render(page: PDFPageProxy): Promise<Picture | null> {
 export async function openPdf(file: Blob): Promise<Pdf> {
   const BinaryDataFactory = await loadDataFactory()
   const range = new FileRanges(file)
-  const unlessUnreadable = <T>(work: Promise<T>): Promise<T> => Promise.race([work, range.failure])
   const port = await startWorker()
   const close = () => port.terminate()
   try {
@@ -133,10 +141,10 @@ export async function openPdf(file: Blob): Promise<Pdf> {
       // With its own JPEG decoder, pdf.js finds the same damage in every browser.
       isImageDecoderSupported: false,
     })
-    const pdf = await unlessUnreadable(loading.promise)
+    const pdf = await range.guard(loading.promise)
     return {
       pages: pdf.numPages,
-      render: (number) => unlessUnreadable(pdf.getPage(number).then(render, () => null)),
+      render: (number) => range.guard(pdf.getPage(number).then(render, () => null)),
       close,
     }
   } catch (error) {

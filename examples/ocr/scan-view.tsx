@@ -20,7 +20,7 @@ interface Props {
 
 export function ScanView({ keeper, scan, isNewest, onProgress }: Props) {
   // An open document has all its pictures in memory, so older ones open only on request.
-  const [isOpen, setOpen] = useState(isNewest)
+  const [isOpen = isNewest, setOpen] = useState<boolean>()
   const { progress, pages, failures, isPending, error } = usePages(keeper, scan, isOpen)
   useEffect(() => {
     if (!isPending) onProgress(scan.id, progress)
