@@ -126,6 +126,8 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   devices: inWholeBrowser(npm('test:devices', '--long')),
   'nemesis-leveldb': nemesis(300, '--seeds', '1-10'),
   'nemesis-jobs': nemesis(180, '--workload', 'jobs', '--seeds', '1-5'),
+  'nemesis-jobs-older-leader': nemesis(60, '--workload', 'jobs', '--older', 'A'),
+  'nemesis-jobs-older-workers': nemesis(60, '--workload', 'jobs', '--older', 'B,G', '--seeds', '2'),
   'nemesis-jobs-space': space(),
   'nemesis-webkit': nemesis(180, '--workload', 'jobs', '--engine', 'webkit', '--seeds', '1-3'),
   'nemesis-firefox': nemesis(180, '--workload', 'jobs', '--engine', 'firefox'),

@@ -8,7 +8,7 @@ import type { Shape } from '../shape.ts'
 import { Violation } from '../violation.ts'
 import { audit, QUEUE } from './audit.ts'
 import { Dispatchers } from './dispatchers.ts'
-import { RELEASE_0_3, type Release, TODAY } from './releases.ts'
+import { RELEASE_0_3, RELEASE_0_6, type Release, TODAY } from './releases.ts'
 import { openPage, type SimulatedPage, violationOf } from './simulated-page.ts'
 
 interface PoolJobs {
@@ -42,6 +42,8 @@ export class PoolPages {
   readonly late = ''
   readonly #scene: Scene
   readonly #random: Random
+  /** The release of some pages and dispatchers, if the run has mixed versions. */
+  readonly #older: Release
   readonly #dispatchers: Dispatchers
   readonly #starts: Start[] = []
   /** The tasks whose `add` has resolved, with what `result()` has returned, if it has. */
@@ -61,12 +63,13 @@ export class PoolPages {
   constructor(scene: Scene) {
     this.#scene = scene
     this.#random = scene.world.random('pool')
+    this.#older = scene.world.random('releases').pick([RELEASE_0_3, RELEASE_0_6])
     this.done.mixed = Number(this.#random.is(0.4))
     this.#dispatchers = new Dispatchers(scene, () => this.#release(), this.#broken)
   }
 
   #release(): Release {
-    return this.done.mixed > 0 && this.#random.is(0.3) ? RELEASE_0_3 : TODAY
+    return this.done.mixed > 0 && this.#random.is(0.3) ? this.#older : TODAY
   }
 
   readonly #broken = (error: unknown): void => {
@@ -133,10 +136,10 @@ export class PoolPages {
     const queue = new release.TaskQueue<PoolJobs>(page, QUEUE)
     const slots = this.#random.int(1, 2)
     const changes = new Map<string, number>()
-    const worker = await (release === TODAY
+    const worker = await (release !== RELEASE_0_3
       ? queue.worker({ quick: this.#handler(page, slots, changes) }, { slots, speculative: this.#random.is(0.8) })
       : queue.worker({ quick: this.#ownHandler() }, { slots }))
-    if (release === TODAY) this.#noteChanges(page, worker.id, changes).catch(this.#broken)
+    if (release !== RELEASE_0_3) this.#noteChanges(page, worker.id, changes).catch(this.#broken)
     let hasEnded = false
     const ended = (): void => {
       hasEnded = true
