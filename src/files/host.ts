@@ -455,15 +455,17 @@ export class FileHost implements FileKeeper {
     const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(swallow())
     let holders = await findHolders()
     const isRelayed = isShared && isWorthRelaying(file) && holders.length > 0
+    if (isRelayed) transfer.relay()
     // `parent` is this browser's source in the file's tree. If joining fails, it has none.
-    const parent = isRelayed && (await joinTree(this.#session(), file, this.#parts, holders).catch(swallow()))
+    const joined = isRelayed && (await joinTree(this.#session(), file, this.#parts, holders).catch(swallow()))
+    const { parent, place = 0 } = joined || {}
     let first = parent ? [parent] : []
     const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))
     if (best === undefined || (await links.reach(best, signal, BEST_SOURCE_WITHIN)) === null) holders.forEach(reach)
     // A tree helps only if the holder's line is the limit, and not a slow browser above this one.
     const leaveIfSlow = async (holder: FilePeer): Promise<void> => {
-      // Each comparison costs the holder a piece, so they become rare.
-      for (let wait = PATIENCE / 2; ; wait *= 4) {
+      // Each comparison costs the holder a piece, so the browsers take turns, and ever more rarely.
+      for (let wait = (place * PATIENCE) / 2; ; wait *= 4) {
         await sleep(clock, wait, signal)
         const link = await links.reach(holder, signal)
         if (link !== null && (await transfer.isFasterFrom(link).catch(swallow(false)))) break

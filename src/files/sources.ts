@@ -12,8 +12,11 @@ import { decodeRecord, recordPath } from './records.ts'
 
 /** The parent of one ephemeral node for each browser that fetches or has fetched a relayed file. */
 const FETCHERS = '/tk/fetchers'
-/** The longest chain. Each browser in it delays the file by one piece. */
-const CHAIN_MAX = 8
+/**
+ * The longest chain. A new link needs about a second for its first piece, so the requests at the end
+ * of a longer one would be refused, and go to the holder.
+ */
+const CHAIN_MAX = 4
 
 /** True if relaying the file can save more time than joining its tree takes. */
 export const isWorthRelaying = ({ size }: FileKey): boolean => pieceCount(size) > 2
@@ -40,17 +43,17 @@ export async function holdersOf(
 }
 
 /**
- * Registers this browser as a fetcher of the file, and returns the peer to fetch from. The fetchers
- * form a chain behind each of the `holders`, so that every uplink sends the file once. If a longer
- * chain would take more time than a second copy, the later ones branch off. The tree is filled in
- * the order of arrival, so a parent has always started earlier than its children.
+ * Registers this browser as a fetcher of the file, and returns its place among them and the peer to
+ * fetch from. A few fetchers form a chain behind each of the `holders`, so that every uplink sends
+ * the file once. More form a binary tree. It is filled in the order of arrival, so a parent has
+ * always started earlier than its children.
  */
 export async function joinTree(
   client: ZnodeClient,
   { id, size }: FileKey,
   { browser, replica }: FilePeer,
   holders: readonly FilePeer[],
-): Promise<FilePeer | undefined> {
+): Promise<{ readonly place: number; readonly parent: FilePeer | undefined }> {
   const join = () => client.create(`${FETCHERS}/${id}~${browser}~${replica}~`, null, { mode: 'ephemeralSequential' })
   // The first attempt fails if the parent node does not exist yet.
   await join().catch(() => ensureNode(client, FETCHERS).then(join))
@@ -63,8 +66,8 @@ export async function joinTree(
       return isReplicaId(replica) ? [{ browser, replica }] : []
     })
   const place = fetchers.findIndex((one) => one.browser === browser)
-  const chain = Math.min(CHAIN_MAX, pieceCount(size))
-  return [...holders, ...fetchers][place < chain ? place : place - chain]
+  const isChain = fetchers.length <= Math.min(CHAIN_MAX, pieceCount(size))
+  return { place, parent: [...holders, ...fetchers][isChain ? place : place >> 1] }
 }
 
 /** Deletes the nodes of the fetchers of files that were removed. */

@@ -19,7 +19,7 @@ export interface TransferParts {
   /** The links to browsers that may have the file, the best first. */
   readonly sources: () => readonly FileLink[]
   /** A `copy` is made for another browser. */
-  readonly purpose: keyof typeof PIECES_MAX
+  readonly purpose: 'fetch' | 'copy'
   readonly signal: AbortSignal
   /** The bytes that must stay free in the store. */
   readonly reserve?: number
@@ -44,8 +44,9 @@ const PASSES_ON_WITHIN: number = PATIENCE - 1000
  * How many pieces are requested from one source concurrently, so that the next piece is in flight
  * while one is being stored, and while another waits for a lost packet. The source answers in order
  * of arrival, so a fetch requests a typical photo whole. Copies leave it some of a link's requests.
+ * In a tree, each further request would delay a sibling, and all browsers below that.
  */
-const PIECES_MAX = { fetch: 8, copy: 5 }
+const PIECES_MAX = { fetch: 8, copy: 5, relayed: 3 }
 /**
  * The backoff for a source after a failure, or when no piece was left for it, in milliseconds. Also
  * the interval at which the transfer checks for new sources.
@@ -93,6 +94,7 @@ export class Transfer {
   /** The number of bytes that are stored. */
   #stored = 0
   #sourcesMax = 1
+  #piecesMax: number
   /** Aborts when the pieces that are requested now are to be requested from a better source. */
   #requests = new AbortController()
   #running: Promise<unknown> | null = null
@@ -105,6 +107,7 @@ export class Transfer {
   constructor(file: FileKey, parts: TransferParts) {
     this.#file = file
     this.#parts = parts
+    this.#piecesMax = PIECES_MAX[parts.purpose]
     this.progressAt = parts.clock.now()
     this.#compared = { at: this.progressAt, pieces: 0 }
   }
@@ -157,6 +160,11 @@ export class Transfer {
     const now = clock.now()
     this.#compared = { at: now, pieces: this.#here.size }
     return now - askedAt < (now - at) / (this.#here.size - pieces + 1)
+  }
+
+  /** Notes that the file spreads through a tree of browsers. */
+  relay(): void {
+    this.#piecesMax = PIECES_MAX.relayed
   }
 
   /** Calls `onProgress` with the bytes that are stored. */
@@ -270,9 +278,7 @@ export class Transfer {
         }
       }
       const { draft, missing } = await this.#begin()
-      const loops = Array.from({ length: PIECES_MAX[this.#parts.purpose] }, () =>
-        this.#pullPieces(link, draft, missing),
-      )
+      const loops = Array.from({ length: this.#piecesMax }, () => this.#pullPieces(link, draft, missing))
       const failed = (await Promise.allSettled(loops)).find((loop) => loop.status === 'rejected')
       if (failed !== undefined) throw failed.reason
       return REST

@@ -3,11 +3,14 @@ import { runVirtualModel, runVirtualPhotos } from '../../../bench/pool/virtual-f
 
 const LINE = { roundTrip: 80, mbit: 20 }
 
-it('a file that twelve devices need is sent at most three times by each, and relayed as it arrives', async () => {
-  const { left, passedOn, took, oneCopy } = await runVirtualModel({ ...LINE, devices: 12 }, 8e6)
-  expect(Math.max(left, passedOn)).toBeLessThan(3.5)
-  expect(took / oneCopy).toBeLessThan(5)
-}, 60_000)
+it.each([12, 30])(
+  'a file that %i devices need is sent about three times at most, and relayed as it arrives',
+  async (devices) => {
+    const { left, passedOn, took, oneCopy } = await runVirtualModel({ ...LINE, devices }, 10e6)
+    expect(Math.max(left, passedOn)).toBeLessThan(3.5)
+    expect(took / oneCopy).toBeLessThan(5)
+  },
+)
 
 it('photos are uploaded once by their origin, and not at all if it processes them itself', async () => {
   const job = { ...LINE, devices: 4, photos: 16 }
