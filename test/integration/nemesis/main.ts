@@ -63,7 +63,7 @@ if (values.mutant !== undefined && mutant === undefined)
 const site = await serve(undefined, mutant)
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
-  const file = `out/nemesis-${values.workload}-${values.engine ?? store}-${seed}.log`
+  const file = `out/nemesis-${values.workload}-${values.engine ?? store}${older ? `-older-${older.join('')}` : ''}-${seed}.log`
   mkdirSync('out', { recursive: true })
   writeFileSync(file, '')
   const pool = hasJobs ? new Pool(site.origin, engine ? { engine } : { server: HOSTS[store]() }, older) : null
