@@ -189,6 +189,17 @@ test('a guest that never gives a task up is dropped, and does not get that task 
   expect((await tabs.until(task.report())).reason).toContain('the timeout of its link')
 })
 
+test('a guest that never gives a task up is also dropped if its link has no timeout', async () => {
+  await invite({ timeout: Number.POSITIVE_INFINITY })
+  const { connect } = await serve()
+  const listener = { announced: ignore, received: ignore, closed: ignore, pinged: () => channel.ping() }
+  const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel(connect('page'), here.tab.clock, listener)
+  channel.send({ kind: 'hello', names: ['work'], slots: 1, revision: 2 })
+  await tabs.until(here.queue.add('work', 0, { timeout: 2000 }))
+  await tabs.pass(185_000)
+  expect(await rows()).toMatchObject([{ ended: expect.stringContaining('not given up') }])
+})
+
 test('a page has one row, however often it connects, and to whichever serving page', async () => {
   await invite({ slots: 2 })
   const first = await serve()
