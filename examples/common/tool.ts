@@ -12,7 +12,7 @@ export interface Tool {
   readonly startWorker: () => Worker
   readonly slots: number | 'cores'
   /** Returns whether a volunteer's result is acceptable. A volunteer can send anything. */
-  readonly check: (sent: GuestResult) => boolean
+  readonly check: (sent: GuestResult) => boolean | Promise<boolean>
   readonly words: Words
 }
 

@@ -3,6 +3,7 @@
 import { showTool } from '../common/frame.tsx'
 import type { Tool } from '../common/tool.ts'
 import { QUEUE } from './documents.ts'
+import { searchablePdf } from './output.ts'
 import { isPage } from './page.ts'
 import { Reader } from './reader.tsx'
 
@@ -14,7 +15,8 @@ const ocr: Tool = {
   startWorker: () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }),
   // Each slot has its own copy of both engines, so a slot for every core could exhaust a phone.
   slots: Math.min(4, navigator.hardwareConcurrency),
-  check: ({ result }) => isPage(result),
+  // One page that cannot be embedded would block the download of its whole document.
+  check: ({ result }) => isPage(result) && searchablePdf([result]).then(() => true),
   words: {
     files: 'documents',
     item: 'page',

@@ -177,6 +177,28 @@ test('the OCR tool reports a model that does not load, and a volunteer reads ins
   expect(complaints.splice(0).filter((one) => !one.includes('503'))).toEqual([])
 })
 
+test("the OCR tool refuses a volunteer's invalid text layer @slow", async ({ ocrTool, browsers }) => {
+  const [laptop, volunteer] = (await browsers(2)) as [Page, Page]
+  const scan = await scanOf(await drawPages(laptop, 1, 2))
+  for (const page of [laptop, volunteer]) await prepare(page)
+  const truncateLayers = `self.Blob = new Proxy(Blob, {
+    construct: (Real, [parts, options]) => new Real(parts?.[0]?.[0] === 0x25 && parts[0].length < 9000 ? ['%'] : parts, options),
+  });`
+  await volunteer.context().route(/\/assets\/worker-.*\.js/, async (route) => {
+    const response = await route.fetch()
+    await route.fulfill({ response, body: truncateLayers + (await response.text()) })
+  })
+  await laptop.goto(ocrTool)
+  await laptop.getByLabel('Read on this device').uncheck()
+  await volunteer.goto(await linkFrom(laptop, 'Add a volunteer', /volunteer#/))
+  const refusal = laptop.waitForEvent('console', (message) => message.text().includes('No PDF header'))
+  await laptop.getByLabel('Choose files').setInputFiles(pdf('scan.pdf', scan))
+  await refusal
+  await laptop.getByLabel('Read on this device').check()
+  await expect(textsOf(laptop)).toHaveCount(1)
+  expect(await searchableWords(laptop)).toEqual([expect.stringContaining('sheet 1 of')])
+})
+
 test("the OCR tool's files that call the library have fewer than 100 lines", () => {
   const folder = new URL('../../examples/ocr/', import.meta.url)
   const sources = readdirSync(folder).map((name) => readFileSync(new URL(name, folder), 'utf8'))
