@@ -73,6 +73,13 @@ export async function addFiles(
   return fresh.length
 }
 
+/** Returns the paths of the skipped files, without those that another browser has added since. */
+export function skippedIn(album: readonly Selection[]): string[] {
+  const skipped = new Map(album.flatMap(({ skipped }) => skipped).map((entry) => [String(entry), entry[0]]))
+  for (const entry of album.flatMap(({ photos }) => photos)) skipped.delete(String(entry))
+  return [...skipped.values()]
+}
+
 /** A file that only claims to be a photo is included, so that the page names it as a failure. */
 async function isPhoto(file: File): Promise<boolean> {
   if (file.type === 'image/jpeg') return true
@@ -83,14 +90,16 @@ async function isPhoto(file: File): Promise<boolean> {
   return format !== undefined || (file.type.startsWith('image/') && file.type !== 'image/svg+xml')
 }
 
-let hasDecodedTiff = false
+/** Decoding is slow, so one success counts for all files with the same extension. */
+const decodedExtensions = new Set<string | undefined>()
 
 async function decodesTiff(file: File): Promise<boolean> {
-  if (hasDecodedTiff) return true
+  const extension = file.name.split('.').at(-1)
+  if (decodedExtensions.has(extension)) return true
   const image = await createImageBitmap(file).catch(() => null)
   image?.close()
-  hasDecodedTiff = image !== null
-  return hasDecodedTiff
+  if (image !== null) decodedExtensions.add(extension)
+  return image !== null
 }
 
 /** The same files get the same id, so dropping a folder twice starts only one job. */

@@ -1,5 +1,5 @@
 // The page of a member: it converts photos, and shows the same album as the user's other devices.
-import { useCallback, useEffect, useState } from 'react'
+import { useCallback, useEffect, useMemo, useState } from 'react'
 import { type JobProgress, type Keeper, TaskCancelledError } from 'tabkeeper'
 import { useJob, useValue, useValues, useWorker } from 'tabkeeper/react'
 import { Action } from '../common/action.tsx'
@@ -8,7 +8,7 @@ import { type Chosen, Picker } from '../common/picker.tsx'
 import { Progress } from '../common/progress.tsx'
 import { count, totalsOf } from '../common/status.ts'
 import { useTool } from '../common/tool.ts'
-import { ALBUM, addFiles, clear, DEFAULT_SETTINGS, failures, QUEUE, retry, type Selection } from './album.ts'
+import { ALBUM, addFiles, clear, DEFAULT_SETTINGS, failures, QUEUE, retry, type Selection, skippedIn } from './album.ts'
 import { Download } from './download.tsx'
 import { type Savings, savingsText, useSavings } from './savings.ts'
 import { SettingsFields } from './settings.tsx'
@@ -30,7 +30,11 @@ export function Photos({ keeper }: { keeper: Keeper }) {
   const [settings, setSettings, stored] = useValue('/settings', DEFAULT_SETTINGS)
 
   const { values, isPending, error } = useValues<Selection>(ALBUM)
-  const album = values.flatMap(({ value }) => value ?? []).sort((a, b) => a.addedAt - b.addedAt)
+  const album = useMemo(
+    () => values.flatMap(({ value }) => value ?? []).sort((a, b) => a.addedAt - b.addedAt),
+    [values],
+  )
+  const skipped = useMemo(() => skippedIn(album), [album])
   const [jobs, setJobs] = useState<Record<string, JobState>>({})
   const onChange = useCallback<OnChange>((id, state) => setJobs((all) => ({ ...all, [id]: state })), [])
   const total = album.reduce((sum, { id, photos }) => sum + (id in jobs ? photos.length : 0), 0)
@@ -83,6 +87,7 @@ export function Photos({ keeper }: { keeper: Keeper }) {
             only its first frame, so keep your originals.
           </p>
         )}
+        <Names title={`${count(skipped.length, 'file')} skipped (no image that this browser reads)`} lines={skipped} />
         {album.map((selection) => (
           <Selected key={selection.id} keeper={keeper} selection={selection} onChange={onChange} />
         ))}
@@ -93,7 +98,7 @@ export function Photos({ keeper }: { keeper: Keeper }) {
 
 /** Follows the job of one selection, and shows its problems and its photos. */
 function Selected({ keeper, selection, onChange }: { keeper: Keeper; selection: Selection; onChange: OnChange }) {
-  const { id, photos, skipped } = selection
+  const { id, photos } = selection
   // By default, the hook would fetch all results and keep them in memory.
   const { progress, isPending, error } = useJob(QUEUE, id, { results: false })
   const savings = useSavings(keeper, selection, progress)
@@ -120,10 +125,6 @@ function Selected({ keeper, selection, onChange }: { keeper: Keeper; selection: 
           ? `Not all of the ${count(photos.length, 'photo')} that start with ${photos[0]![0]} are stored. Choose them again to continue.`
           : error?.message}
       </p>
-      <Names
-        title={`${count(skipped.length, 'file')} skipped (no image that this browser reads)`}
-        lines={skipped.map(([path]) => path)}
-      />
       <Names title={`${count(failed.length, 'photo')} failed`} lines={failed} />
       <Thumbnails keeper={keeper} selection={selection} done={progress?.done ?? 0} />
     </>

@@ -107,3 +107,25 @@ test('the photo converter takes what the browser decodes, keeps colours, scales,
   await expect(page.locator('#savings')).toHaveText(savings)
   await expect(page.getByLabel('Size')).toHaveValue('1280')
 })
+
+test('the photo converter lists a TIFF as skipped only until a browser that decodes it adds it', async ({
+  applications,
+  openPage,
+}) => {
+  const page = await openPage(`${applications}/examples/convert-photos/`)
+  const tiff = await plain('#2060c0').tiff().toBuffer()
+  const files = [file('a.tif', 'image/tiff', tiff), file('raw.dng', 'image/x-adobe-dng', tiff)]
+  await page.getByRole('checkbox').uncheck()
+  await page.getByLabel('Choose photos').setInputFiles(files)
+  await expect(page.locator('details')).toHaveText(/^2 files skipped/)
+  // Chromium decodes no TIFF, so this stands in for Safari with an unknown camera's RAW file.
+  await page.evaluate(() => {
+    const decode = createImageBitmap
+    Object.assign(window, {
+      createImageBitmap: (photo: File) => decode(photo.name === 'a.tif' ? new ImageData(1, 1) : photo),
+    })
+  })
+  await page.getByLabel('Choose photos').setInputFiles(files)
+  await expect(page.getByRole('status')).toContainText('0 of 1 ')
+  await expect(page.locator('details')).toHaveText(/^1 file skipped.*\)raw\.dng$/)
+})
