@@ -28,6 +28,9 @@ const SMALL_WORLD_MUTANTS: Readonly<Record<string, readonly string[]>> = {
   'delivered-before-durable': [],
 }
 
+/** Vitest caches compiled modules by their content, so a run compiles only what its mutant changes. */
+const CACHE = ['--experimental.fsModuleCache', '--experimental.fsModuleCachePath', 'out/vitest-cache']
+
 export interface Verdict {
   readonly mutant: Mutant
   readonly killed: boolean
@@ -155,7 +158,7 @@ async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> 
 async function test(mutant: Mutant): Promise<Verdict> {
   const began = performance.now()
   const file = fileOf(mutant)
-  const vitest = [join(top, 'node_modules/vitest/vitest.mjs'), 'run', '--no-color', '--bail', '1', file]
+  const vitest = [join(top, 'node_modules/vitest/vitest.mjs'), 'run', '--no-color', '--bail', '1', file, ...CACHE]
   const { code, out } = await withMutant(mutant, (dir) => outcome(dir, [...vitest, '--root', dir]))
   const by = /FAIL .*?\.test\.ts > (.*)/.exec(out)?.[1]
   if (code !== 0 && by === undefined) throw new Error(`mutant ${mutant.name} did not run:\n${out.slice(-2000)}`)
@@ -184,7 +187,9 @@ export async function mutateAll(names: readonly string[], exhaustive: boolean): 
   let killed = 0
   const work = async (): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const verdict = await tryMutant(mutant, exhaustive)
+      const verdict = await tryMutant(mutant, exhaustive).catch(console.error)
+      // A mutant that cannot run counts as failed, and the others still get their verdicts.
+      if (verdict === undefined) continue
       if (verdict.killed) killed++
       const how = verdict.killed
         ? `killed in ${verdict.took}, ${verdict.seconds.toFixed(1)} s, by ${verdict.by}`
