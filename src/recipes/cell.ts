@@ -153,7 +153,8 @@ export class Cell<T> extends Opaque {
     using wait = waitSignal(this.#context.clock, options)
     const condition = options as VersionOptions
     const name = conditionName(condition)
-    if (condition[name] !== undefined) throw refuse(name, 'is an option of set: update writes over any version')
+    if (condition[name] !== undefined)
+      throw refuse(name, 'does not apply, because this call changes any version: use cell.set')
     return await inTurn(this.#context, this.path, () => this.#change(change, wait.signal), wait.signal)
   }
 
