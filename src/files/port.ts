@@ -132,7 +132,7 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
     copy: (ref, options = {}) =>
       ask({ kind: 'copy', ref, prefer: options.prefer ?? [], purpose: options.purpose }, options),
     drop,
-    // A worker of 0.4 rejects this call as unknown.
+    // COMPAT(0.4): Its worker rejects this call as unknown. Remove when 0.4 is refused.
     hasOlderTab: () => ask<boolean>({ kind: 'hasOlderTab' }).catch(swallow(true)),
     has: (ref) => ask({ kind: 'has', ref }),
     open: (ref, options) => ask({ kind: 'open', ref, isShared: options?.isShared }, options),
