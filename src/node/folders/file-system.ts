@@ -1,6 +1,8 @@
 // Operations on files and folders that the stores have in common.
-import { mkdir, open, readdir, stat } from 'node:fs/promises'
+import fs from 'node:fs'
+import { type FileHandle, mkdir, open, readdir, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
+import { promisify } from 'node:util'
 import { swallow } from '../../base/debug.ts'
 import { warnOnce } from '../../client/known-options.ts'
 
@@ -35,13 +37,19 @@ export async function peek(path: string, end: 'head' | 'tail', length: number): 
   }
 }
 
+/**
+ * Flushes an open file or folder, which must stay open meanwhile. This uses the descriptor, because
+ * Yarn's Plug'n'Play replaces `FileHandle` with a class whose `sync` and `datasync` throw.
+ */
+export const flush = ({ fd }: FileHandle, call: 'fsync' | 'fdatasync'): Promise<void> => promisify(fs[call])(fd)
+
 /** Fsyncs a folder, so that the names of its new entries survive a power failure. */
 export async function syncFolder(path: string): Promise<void> {
   // Windows and some network file systems cannot sync a folder, and a parent may be unreadable.
   const unless = ifCode(['EACCES', 'EPERM', 'EISDIR', 'EINVAL', 'ENOTSUP', 'EBADF'], null)
   const folder = await open(path).catch(unless)
-  await folder
-    ?.sync()
+  if (folder === null) return
+  await flush(folder, 'fsync')
     .catch(unless)
     .finally(() => folder.close())
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { swallow } from '../../base/debug.ts'
 import type { Folder, OpenFile } from '../../files/folder-store.ts'
 import { isFileId } from '../../files/records.ts'
-import { createFolder, ifMissing, namesIn, peek, syncFolder } from '../folders/file-system.ts'
+import { createFolder, flush, ifMissing, namesIn, peek, syncFolder } from '../folders/file-system.ts'
 
 /** As in a page, a file of up to this many bytes is copied, so that it outlasts its task. */
 const COPIED_MAX = 64 * 1024 * 1024
@@ -48,16 +48,20 @@ async function openDraft(folder: string, name: string): Promise<OpenFile> {
   await writeFile(path + DRAFT, '')
   const file = await open(path, constants.O_RDWR | constants.O_CREAT, 0o600)
   let isNameSynced = false
+  let flushes: Promise<unknown> = Promise.resolve()
   return {
     getSize: async () => (await file.stat()).size,
     truncate: (size) => file.truncate(size),
     read: async (into, { at }) => (await file.read(into, 0, into.length, at)).bytesRead,
     write: async (bytes, { at }) => (await file.write(bytes, 0, bytes.length, at)).bytesWritten,
     async flush() {
-      await Promise.all([file.datasync(), isNameSynced || syncFolder(folder)])
+      const flushed = flush(file, 'fdatasync')
+      flushes = Promise.allSettled([flushes, flushed]).then(() => undefined)
+      await Promise.all([flushed, isNameSynced || syncFolder(folder)])
       isNameSynced = true
     },
     async close() {
+      await flushes
       await file.close()
       if (await isComplete(path)) await rm(path + DRAFT, { force: true })
     },

@@ -11,6 +11,8 @@ export interface Manager {
   readonly add: string
   /** What is typed before a command that a package has brought. */
   readonly exec: string
+  /** The command that runs a program, if it is not `node`. */
+  readonly node?: string
 }
 
 export const MANAGERS: Readonly<Record<string, Manager>> = {
@@ -18,7 +20,7 @@ export const MANAGERS: Readonly<Record<string, Manager>> = {
   'pnpm 12': { tools: ['pnpm@12'], add: 'pnpm add', exec: 'pnpm exec' },
   'pnpm 11': { tools: ['pnpm@11', 'node@22'], add: 'pnpm add', exec: 'pnpm exec' },
   // Without node_modules, as is its default.
-  'Yarn 4': { tools: ['@yarnpkg/cli-dist@4'], add: 'yarn add', exec: 'yarn' },
+  'Yarn 4': { tools: ['@yarnpkg/cli-dist@4'], add: 'yarn add', exec: 'yarn', node: 'yarn node' },
   'Yarn 1': { tools: ['yarn@1'], add: 'yarn add', exec: 'yarn --silent' },
   Bun: { tools: ['bun'], add: 'bun add', exec: 'bunx' },
 }
@@ -30,13 +32,27 @@ const COMMANDS = [
   { command: 'tabkeeper gateway --listen 127.0.0.1:0 --data ./gateway', prints: /serving ZooKeeper clients/ },
 ]
 
+/** Yarn 4 replaces parts of `node:fs`, so a file takes the whole way through disk and child process. */
+const PROGRAM = {
+  'handlers.mjs': `import { serveTasks } from 'tabkeeper'
+    serveTasks({ double: (file) => new Blob([file, file]) })`,
+  'member.mjs': `import { Keeper } from 'tabkeeper'
+    import { nodeHost, processes } from 'tabkeeper/node'
+    const keeper = await Keeper.open({ ensemble: 'files', host: await nodeHost({ data: './member' }) })
+    const queue = keeper.queue('files')
+    await queue.worker(processes(new URL('./handlers.mjs', import.meta.url)))
+    const task = await queue.add('double', new Blob(['ab'.repeat(1e6)]))
+    console.log('doubled:', String((await (await task.result()).text()) === 'ab'.repeat(2e6)))
+    await keeper.close()`,
+}
+
 /**
  * Installs the package and then others in `folder`, which has a package.json. Returns a function
  * that runs a command of a package. Rejects if the manager speaks of scripts, or if a command of
  * tabkeeper does not work.
  */
 export async function installWith(
-  { tools, add, exec }: Manager,
+  { tools, add, exec, node = 'node' }: Manager,
   folder: string,
   tarball: string,
   packages: readonly string[],
@@ -58,8 +74,10 @@ export async function installWith(
 
   const printed = await shell(`${add} ${tarball}`)
   if (ABOUT_SCRIPTS.test(printed)) throw new Error(`${add} speaks of scripts:\n${printed}`)
-  for (const { command, prints } of COMMANDS) {
-    const running = new Shell(`${exec} ${command}`, folder, { env })
+  for (const [name, text] of Object.entries(PROGRAM)) writeFileSync(join(folder, name), text)
+  const commands = COMMANDS.map(({ command, prints }) => ({ command: `${exec} ${command}`, prints }))
+  for (const { command, prints } of [...commands, { command: `${node} member.mjs`, prints: /doubled: true/ }]) {
+    const running = new Shell(command, folder, { env })
     try {
       await running.prints(prints)
     } finally {

@@ -1,6 +1,14 @@
 // Where a store lies in its folder, and what happens to the other files there.
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { open } from 'node:fs/promises'
+import fs, {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join, relative } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { FolderStore } from '../../../src/files/folder-store.ts'
@@ -226,17 +234,15 @@ describe.skipIf(process.platform === 'win32')('modes', () => {
 
   test('a new file is complete only after its folder and the new parents are synced', async () => {
     const top = folder()
-    const handle = await open(top)
     const synced: number[] = []
-    const { sync } = handle
-    const spy = vi.spyOn(Object.getPrototypeOf(handle), 'sync').mockImplementation(async function (
-      this: typeof handle,
-    ) {
-      await sync.call(this)
-      synced.push((await this.stat()).ino)
-    } as () => Promise<void>)
+    const { fsync } = fs
+    const spy = vi.spyOn(fs, 'fsync').mockImplementation((fd, done) =>
+      fsync(fd, (error) => {
+        synced.push(fs.fstatSync(fd).ino)
+        done(error)
+      }),
+    )
     onTestFinished(() => spy.mockRestore())
-    await handle.close()
     const folders = [top, join(top, 'a'), join(top, 'a', 'files')]
     await (await new FolderStore(serverFolder(folders[2] as string)).draft('aa', 0)).finish(new Uint8Array(0))
     expect(synced.sort()).toEqual(folders.map((path) => statSync(path).ino).sort())
