@@ -53,8 +53,9 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
   {
     name: 'witness-forgets-its-promise',
     why: 'the witness promises one epoch to two pages',
-    harness: 'witness',
-    budget: 400,
+    harness: 'test',
+    budget: 1,
+    shownBy: 'replica/witness',
     edits: [replica('server-log/witness', 'accepted: Math.max(epoch, witness?.accepted ?? 0)', 'accepted: epoch')],
   },
   {

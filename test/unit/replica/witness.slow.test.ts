@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { isWitness } from '../../../src/base/witness-id.ts'
 import type { Zxid } from '../../../src/base/zxid.ts'
-import { configOfWitness, readEnd, readRecords } from '../../../src/replica/server-log/records.ts'
+import { configOfWitness, readEnd, readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import { configOf } from '../../../src/zab/history.ts'
@@ -223,6 +223,22 @@ test('a leader does not consider its server silent when the latency is two secon
   expect(page.run()).toBe(true)
   await time.advance(20_000)
   expect([ann.replica.peer.role.kind, ann.replica.peer.acceptedEpoch]).toEqual(['leading', acceptedEpoch + 1])
+})
+
+test('a witness keeps the promise that it gave to another page, which never began its epoch', async () => {
+  const { time, keeper, tab: ann, page } = await begun()
+  expect(page.run()).toBe(true)
+  await time.advance(3000)
+  page.witness.end()
+  await time.advance(5000)
+  // A promise changes only the accepted epoch at the end of the server log.
+  const promised = ann.replica.peer.acceptedEpoch + 1
+  const last = keeper.records.pop() as ServerLogRecord
+  const end = JSON.parse(last.end)
+  keeper.add({ ...last, end: JSON.stringify({ ...end, witness: { ...end.witness, accepted: promised } }) })
+  expect(page.run()).toBe(true)
+  await time.advance(5000)
+  expect([ann.replica.peer.role.kind, ann.replica.peer.acceptedEpoch]).toEqual(['leading', promised + 1])
 })
 
 test('a page leaves the witness to the page that can win an election with it', async () => {
