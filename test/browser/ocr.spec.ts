@@ -177,7 +177,7 @@ test('the OCR tool reports a model that does not load, and a volunteer reads ins
   expect(complaints.splice(0).filter((one) => !one.includes('503'))).toEqual([])
 })
 
-test("the OCR tool refuses a volunteer's invalid text layer @slow", async ({ ocrTool, browsers }) => {
+test("the OCR tool refuses a volunteer's invalid text layer", async ({ ocrTool, browsers }) => {
   const [laptop, volunteer] = (await browsers(2)) as [Page, Page]
   const scan = await scanOf(await drawPages(laptop, 1, 2))
   for (const page of [laptop, volunteer]) await prepare(page)
