@@ -266,6 +266,8 @@ for (const block of [1, 2, 3, 4]) example(`0.4 hosting.md ${block}`)
 example('0.6 hosting.md 3')
 // outbox.spec.ts runs this one.
 example('0.6 outbox.md 1')
+// offline.spec.ts runs this one.
+example('0.6 offline.md 2')
 // CI itself runs this one: `npm install && npm test`.
 example('0.1 README.md 2')
 
