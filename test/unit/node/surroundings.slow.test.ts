@@ -19,7 +19,12 @@ test.each(['pm2', 'systemd'])(
     if (manager === 'systemd') command.kill('SIGTERM')
     process.kill(program, 'SIGTERM')
     await command.waitFor(/failed runProgram/)
-    process.kill(child, 'SIGTERM')
+    try {
+      process.kill(child, 'SIGTERM')
+    } catch (error) {
+      // A command that is already stopping returns the task immediately, and ends its child.
+      expect([manager, error]).toMatchObject(['systemd', { code: 'ESRCH' }])
+    }
     if (manager === 'pm2') command.kill('SIGTERM')
     expect(await command.exit).toEqual([0, null])
     await queue.worker({ runProgram: () => 'returned' })
