@@ -1,4 +1,5 @@
 // Joins a document's pages. One that was not read gets a note, so that the others keep their numbers.
+import { PDFDocument } from 'pdf-lib'
 import type { Page } from './page.ts'
 
 type Pages = readonly (Page | undefined)[]
@@ -11,7 +12,6 @@ export const plainText = (pages: Pages): Blob =>
 
 /** Lays each page's invisible text over its picture. */
 export async function searchablePdf(pages: Pages): Promise<Blob> {
-  const { PDFDocument } = await import('pdf-lib')
   const pdf = await PDFDocument.create()
   for (const [at, page] of pages.entries()) {
     if (page === undefined) {
