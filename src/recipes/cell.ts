@@ -154,7 +154,7 @@ export class Cell<T> extends Opaque {
     const condition = options as VersionOptions
     const name = conditionName(condition)
     if (condition[name] !== undefined)
-      throw refuse(name, 'does not apply, because this call changes any version: use cell.set')
+      throw refuse(name, 'does not apply, because this call is unconditional: remove the option')
     return await inTurn(this.#context, this.path, () => this.#change(change, wait.signal), wait.signal)
   }
 

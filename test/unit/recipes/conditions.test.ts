@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { VersionOptions } from '../../../src/client/api.ts'
 import { EVERYONE } from '../../../src/client/arguments.ts'
 import { Cell } from '../../../src/recipes/cell.ts'
+import { Counter } from '../../../src/recipes/counter.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { type Tab, Tabs } from './tabs.ts'
 
@@ -61,4 +62,10 @@ test('null means "no value" under both names, and only for a cell', async () => 
 test.each(['version', 'ifVersion'])('cell.update refuses %s', async (name) => {
   expect(await outcomeOf(() => cell.update(() => 1, { [name]: 7 }))).toBe('BadArguments')
   expect(await tabs.until(cell.get())).toMatchObject({ value: 0 })
+})
+
+test.each(['version', 'ifVersion'])('counter.add refuses %s', async (name) => {
+  const counter = new Counter(tab, 'b')
+  expect(await outcomeOf(() => counter.add(1, { [name]: 7 }))).toBe('BadArguments')
+  expect(await tabs.until(counter.get())).toBe(0)
 })
