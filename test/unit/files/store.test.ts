@@ -1,11 +1,12 @@
 import 'fake-indexeddb/auto'
-import { mkdtempSync } from 'node:fs'
+import fs, { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { forceCloseDatabase } from 'fake-indexeddb'
 import { deleteDB, openDB } from 'idb'
-import { afterAll, expect, it, vi } from 'vitest'
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { FolderStore } from '../../../src/files/folder-store.ts'
 import { databaseStore } from '../../../src/files/indexeddb-store.ts'
@@ -76,6 +77,17 @@ it('an incomplete file needs room only for its missing pieces', async () => {
   const next = await store.draft('a', size)
   await next.finish(await digestsOf(bytes))
   expect((await store.find('a'))?.size).toBe(size)
+})
+
+it('a file that is closed during its flush keeps its descriptor until the flush has ended', async () => {
+  const { fdatasync } = fs
+  const slowDisk = vi.spyOn(fs, 'fdatasync').mockImplementation((fd, done) => {
+    void sleep(100).then(() => fdatasync(fd, done))
+  })
+  onTestFinished(() => slowDisk.mockRestore())
+  const file = await serverFolder(emptyFolder()).open('a')
+  await expect(Promise.all([file.flush(), file.close()])).resolves.toHaveLength(2)
+  expect(slowDisk).toHaveBeenCalledOnce()
 })
 
 it('a file that was truncated, or whose last bytes were changed, is not found', async () => {
