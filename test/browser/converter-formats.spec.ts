@@ -1,5 +1,6 @@
 // The photo converter with the files of an ordinary album.
 import sharp, { type Sharp } from 'sharp'
+import { checkAppearance } from './appearance.ts'
 import { test } from './applications.ts'
 import { downloadWhole } from './converter.ts'
 import { expect } from './fixtures.ts'
@@ -18,7 +19,7 @@ async function expectColour(image: Buffer | undefined, colour: readonly number[]
 test('the photo converter takes what the browser decodes, keeps colours, scales, and shows the space saved', async ({
   applications,
   openPage,
-}) => {
+}, info) => {
   const page = await openPage(`${applications}/examples/convert-photos/`)
   const inP3 = async (colour: string, type: string): Promise<Buffer> => {
     const url = await page.evaluate(
@@ -63,6 +64,7 @@ test('the photo converter takes what the browser decodes, keeps colours, scales,
     '2 files skipped (no image that this browser reads)film.mov raw.dng',
     /^2 photos failedcut\.jpg: is damaged.*\sphone\.heic: is a HEIC photo/,
   ])
+  await checkAppearance(page, info)
 
   await page.getByLabel('Size').selectOption('1280')
   await page.getByLabel('Quality').selectOption('Low')

@@ -147,6 +147,14 @@ test('the OCR tool tells a lost picture from a blank sheet, and opens older docu
   const corner = ['-l', '1', '-r', '300', '-x', '90', '-y', '120', '-W', '110', '-H', '70']
   expect(execFileSync('pdftotext', [...corner, path, '-'], { encoding: 'utf8' })).toMatch(/^This?\b/)
 
+  // A retry keeps the other pages, and the lost picture fails again.
+  await page.getByLabel('Read on this device').uncheck()
+  await press(page, 'Retry missing pages')
+  await expect(page.locator('.failures li')).toHaveCount(0)
+  await page.getByLabel('Read on this device').check()
+  await expect(page.locator('.failures li')).toHaveText([/^Page 2: is damaged/])
+  await expect(page.locator('.pages li')).toHaveCount(2)
+
   // The new document can only be read after the reload.
   await page.getByLabel('Read on this device').uncheck()
   await input.setInputFiles(pdf('new.pdf', await scanOf([lost])))
