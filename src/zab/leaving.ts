@@ -154,13 +154,16 @@ function openHeir(peer: Peer, role: Leading): Learner | null {
  * dead tab's replica themselves, and so use its vote.
  */
 export function heirElsewhere(peer: Peer): ReplicaId | null {
-  const { openChange, history, links, options, role } = peer
+  const { history, links, options, role } = peer
   const config = presentConfig(peer)
   const isElsewhere = (id: ReplicaId): boolean => (links.get(id)?.about.browser ?? options.browser) !== options.browser
   if (config === null || !isVoter(config, options.id)) return null
   if (role.kind === 'leading' && votesAlone(config, options.id)) {
-    const id = openChange === null ? heir(peer, role)?.id : configOf(history)?.voters[0]
-    if (id !== undefined) return isElsewhere(id) ? id : null
+    const named = configOf(history)?.voters.find(isElsewhere)
+    if (named !== undefined) return named
+    // The open change may still name an heir that has left. The goodbye then goes to the next one.
+    const next = openHeir(peer, role) ?? heir(peer, role)
+    if (next !== null) return isElsewhere(next.id) ? next.id : null
   }
   // With `keepVote`, no page of another browser inherits the vote.
   if (options.keepVote === true) return null

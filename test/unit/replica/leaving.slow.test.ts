@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { heirElsewhere } from '../../../src/zab/leaving.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 import { MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
-import { linkAll, Tab, threeVoters } from './tabs.ts'
+import { link, linkAll, Tab, threeVoters } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 
 const serving = async ({ replica }: Tab): Promise<boolean> => (await replica.inspect()).serving
@@ -115,6 +115,27 @@ test.each([
   await time.advance(5000)
   expect(heirElsewhere(replica.peer)).toBe(null)
 })
+
+test.each(['follows', 'is still joining'])(
+  'a page with the only vote must wait for its goodbye if its heir has just left, and a third browser %s',
+  async (state) => {
+    const time = new VirtualTime()
+    const [holder, heir, third] = [1, 2, 3].map((id) => new Tab(time, id, { voters: 1 })) as [Tab, Tab, Tab]
+    await link(holder, heir)
+    await time.until(() => holder.replica.peer.openChange !== null)
+    await link(holder, third)
+    for (const end of third.links) {
+      const send = end.send.bind(end)
+      end.send = (frame) => void time.after(30, () => send(frame))
+    }
+    if (state === 'follows') await time.advance(2000)
+    cutOff(heir, [holder])
+    for (let ms = 0; ms < 500; ms += 5) {
+      await time.advance(5)
+      expect(heirElsewhere(holder.replica.peer), `after ${ms} ms`).toBe(third.id)
+    }
+  },
+)
 
 test('if the tab that is inheriting the only vote closes as well, the third one inherits it', async () => {
   const time = new VirtualTime()
