@@ -159,11 +159,12 @@ export function heirElsewhere(peer: Peer): ReplicaId | null {
   const isElsewhere = (id: ReplicaId): boolean => (links.get(id)?.about.browser ?? options.browser) !== options.browser
   if (config === null || !isVoter(config, options.id)) return null
   if (role.kind === 'leading' && votesAlone(config, options.id)) {
-    const named = configOf(history)?.voters.find(isElsewhere)
-    if (named !== undefined) return named
-    // The open change may still name an heir that has left. The goodbye then goes to the next one.
-    const next = openHeir(peer, role) ?? heir(peer, role)
-    if (next !== null) return isElsewhere(next.id) ? next.id : null
+    // The open change may still name an heir that has left. The goodbye then goes to the next one,
+    // and the page also needs time to replace that change.
+    const next = openHeir(peer, role) ?? heir(peer, role, (learner) => wasHeardRecently(peer, learner))
+    if (next !== null && isElsewhere(next.id)) return next.id
+    const named = configOf(history)?.voters.find(isElsewhere) ?? null
+    if (named !== null || next !== null) return named
   }
   // With `keepVote`, no page of another browser inherits the vote.
   if (options.keepVote === true) return null

@@ -129,6 +129,10 @@ test.each(['follows', 'is still joining'])(
       end.send = (frame) => void time.after(30, () => send(frame))
     }
     if (state === 'follows') await time.advance(2000)
+    heir.replica.leave()
+    await time.advance(1)
+    // The page checks the link to this replica, so it must be the one that gets the goodbye.
+    if (state === 'follows') expect(heirElsewhere(holder.replica.peer)).toBe(third.id)
     cutOff(heir, [holder])
     for (let ms = 0; ms < 500; ms += 5) {
       await time.advance(5)
