@@ -263,13 +263,17 @@ export class RestoredRun {
 
   /**
    * Do the voters of the newest log know of themselves that they have forgotten too much to decide
-   * anything? Then there is rightly no leader.
+   * anything? Then there is rightly no leader. A demoted replica neither leads nor stands in, so the
+   * newest log of the other replicas needs a quorum too.
    */
   #majorityForgot(): boolean {
     const peers = this.#nodes.flatMap(({ replica }) => replica?.peer ?? [])
-    const best = peers.reduce((a, b) => (noWorse(ownVote(a), ownVote(b)) ? a : b))
-    const config = configOf(best.history)
-    return config !== null && !hasQuorum(config, (id) => peers.some((one) => one.options.id === id && !one.demoted))
+    const counting = peers.filter(({ demoted }) => !demoted)
+    return [peers, counting].some((group) => {
+      if (group.length === 0) return false
+      const config = configOf(group.reduce((a, b) => (noWorse(ownVote(a), ownVote(b)) ? a : b)).history)
+      return config !== null && !hasQuorum(config, (id) => counting.some((one) => one.options.id === id))
+    })
   }
 
   /** R3: all are there, and one history goes on. */
