@@ -9,7 +9,7 @@ import { SECRET } from './secret.ts'
 
 /*
  * Rows of the table "Several devices" in docs/guides/disasters.md that need a browser.
- * test/unit/node/several-devices.slow.test.ts has the others.
+ * test/unit/node/several-devices.isolated.slow.test.ts has the others.
  */
 
 const HERE = { host: '127.0.0.1', port: 0 }

@@ -20,10 +20,12 @@ export interface Mutant {
   readonly edits: readonly { readonly file: string; readonly find: string; readonly replace: string }[]
 }
 
+const SUFFIXES = ['', '.slow', '.isolated', '.isolated.slow']
+
 /** Returns the path of the scenario or the unit test that a mutant names. Throws if there is none. */
 export function fileOf({ name, harness, shownBy }: Mutant): string {
   const paths =
-    harness === 'scenario' ? [`scenarios/${shownBy}.txt`] : [`unit/${shownBy}.test.ts`, `unit/${shownBy}.slow.test.ts`]
+    harness === 'scenario' ? [`scenarios/${shownBy}.txt`] : SUFFIXES.map((suffix) => `unit/${shownBy}${suffix}.test.ts`)
   const found = paths.find((path) => existsSync(new URL(`../${path}`, import.meta.url)))
   if (found === undefined) throw new Error(`mutant ${name}: there is no test/${paths[0]}`)
   return `test/${found}`

@@ -11,7 +11,7 @@ import { Gateway } from '../../../src/node/gateway/gateway.ts'
 import { routeOf } from '../../../src/node/index.ts'
 import { blocksOf } from '../../fixtures/documents.ts'
 
-const TEST = 'test/unit/node/guide.slow.test.ts'
+const TEST = 'test/unit/node/guide.isolated.slow.test.ts'
 const [gateway = '', both = ''] = blocksOf(TEST, 'docs/guides/gateways.md', 2)
 const [attached = ''] = blocksOf(TEST, 'docs/guides/hosting.md', 1)
 
