@@ -9,6 +9,7 @@ import { type Plugin, rolldown } from 'rolldown'
 import { build } from 'vite'
 import commits from '../test/fixtures/releases/commits.json' with { type: 'json' }
 import { COMPATIBLE_RELEASES, RELEASES } from '../test/fixtures/releases/releases.ts'
+import { buildInMemory } from './in-memory-build.ts'
 import { withBuildId } from './stamp-build.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -118,6 +119,7 @@ try {
     const member = "export { Keeper } from './src/index.ts'\nexport { nodeHost } from './src/node/index.ts'\n"
     writeFileSync(join(source, 'member.ts'), member)
     await buildModule(source, 'member.ts', join(into, 'node.js'))
+    writeFileSync(join(into, 'in-memory.js'), await buildInMemory(source, { minify: true }))
   }
   writeFileSync(join(into, 'examples.md'), examplesOf(commit))
   if (COMPATIBLE_RELEASES.includes(release)) {

@@ -9,8 +9,8 @@ import { ADDING_PROGRAM, PROGRAM } from './model/programs.ts'
 // Programs resume jobs with another `shared`, which causes a warning.
 beforeEach(() => void captureWarnings())
 
-/** The rules that release 0.6 breaks, each with the reason for which today's outcome differs. */
-const INTENDED_DIFFERENCES: Partial<Record<Rule, string>> = {
+/** The rules that release 0.6 breaks, each with what later releases do instead. */
+const FAULTS_OF_0_6: Partial<Record<Rule, string>> = {
   'order of calls': 'A write that is delayed or repeated keeps its place in an ordered group.',
   order: "A job's items, and tasks with dependencies or a debounce, take their place at the call.",
   once: 'The head of an interrupted job outlasts `keepFor`, so that its rows are not booked again.',
@@ -23,15 +23,17 @@ test('the queue does only what a plain model of the guides allows', { timeout: 1
   await fc.assert(property, { numRuns: cases({ ci: 50, nightly: 1000 }), endOnFailure: true })
 })
 
-test('a program ends as on release 0.6, apart from the intended differences', { timeout: 1_800_000 }, async () => {
+test('the model finds the faults of release 0.6, and none today in the same programs', {
+  timeout: 1_800_000,
+}, async () => {
   const broken = new Set<Rule>()
   const sample = { seed: 2, numRuns: cases({ ci: 14, nightly: 300 }) }
   for (const program of [...fc.sample(PROGRAM, sample), ...fc.sample(ADDING_PROGRAM, sample)]) {
-    for (const { rule } of await play(program, RELEASE_0_6)) broken.add(rule)
-    expect(await play(program), JSON.stringify(program)).toEqual([])
+    const faults = await play(program, RELEASE_0_6)
+    for (const { rule } of faults) broken.add(rule)
+    if (faults.length > 0) expect(await play(program), JSON.stringify(program)).toEqual([])
   }
-  // The model must also find each of these faults in 0.6.
-  expect([...broken].sort()).toEqual(Object.keys(INTENDED_DIFFERENCES).sort())
+  expect([...broken].sort()).toEqual(Object.keys(FAULTS_OF_0_6).sort())
 })
 
 test('the model finds the faults of release 0.5', { timeout: 600_000 }, async () => {

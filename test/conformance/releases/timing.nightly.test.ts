@@ -1,0 +1,17 @@
+// Compares the latest release with itself under another round trip and other random numbers. A
+// difference means that a program observes something that no guide promises.
+import { expect, test } from 'vitest'
+import { LATEST_RELEASE } from '../../fixtures/releases/releases.ts'
+import { releasedBuild } from './builds.ts'
+import { differences, observe } from './compare.ts'
+import { FAMILY_NAMES, generate } from './programs.ts'
+
+const released = releasedBuild(LATEST_RELEASE)
+
+test.each(FAMILY_NAMES)('125 %s observe nothing that depends on timing', { timeout: 1_800_000 }, async (family) => {
+  for (const [at, program] of generate(family, 125).entries()) {
+    const timing = { seed: at + 2, roundTrip: 75 + ((at * 13) % 50) }
+    const found = differences(await observe(released, program), await observe(released, program, timing))
+    expect.soft(found, JSON.stringify({ program, timing })).toEqual([])
+  }
+})

@@ -1,0 +1,207 @@
+// Assembles an ensemble from one build as `TestEnsemble` does, but with latency, devices and
+// runners. Only this file uses the library's internals. Programs get a `Keeper`.
+import type { FramePipe } from '../../../src/base/frame-pipe.ts'
+import type { FileKeeper } from '../../../src/files/api.ts'
+import type { AnyTasks, Handlers, Keeper, TaskQueue, TaskWorker } from '../../../src/index.ts'
+import type { PageState } from '../../../src/task-model/queue-context.ts'
+import type { PoolScope } from '../../../src/task-worker/pool-message.ts'
+import type { TaskQueueContext } from '../../../src/tasks/extras.ts'
+import type { Build, Library } from './builds.ts'
+import { Trace } from './trace.ts'
+import { VirtualTime } from './virtual-time.ts'
+
+/** The circumstances of a run, on which no observation may depend. */
+export interface Timing {
+  /** Determines the library's random numbers, and with them its ids and backoffs. */
+  readonly seed: number
+  /** Milliseconds from a page to the server and back. */
+  readonly roundTrip: number
+}
+
+export type Place = 'page' | 'runner'
+
+export interface Page {
+  readonly keeper: Keeper
+  readonly queue: TaskQueue<AnyTasks>
+  /** Starts a worker. `module` is called once for each thread. */
+  work(place: Place, module: () => Handlers<AnyTasks>, slots?: number): Promise<TaskWorker>
+  crash(): Promise<void>
+  /** Cuts the connection for this many milliseconds, as an election does. */
+  disconnect(ms: number): void
+  setState(state: PageState): void
+}
+
+export class World {
+  readonly time = new VirtualTime()
+  readonly trace = new Trace()
+  readonly library: Library
+  readonly #server: InstanceType<Library['MemoryServer']>
+  readonly #files: FileKeeper
+  #dispatcher: InstanceType<Library['LeadersDispatcher']>
+  readonly #latency: number
+  #randomState: number
+  #pages = 0
+  #paused = 0
+
+  constructor(build: Build, { seed, roundTrip }: Timing) {
+    this.#randomState = seed
+    this.#latency = roundTrip / 2
+    this.library = build(this.time, (text) => this.trace.append('logged errors', String(text)))
+    this.#server = new this.library.MemoryServer(this.time)
+    this.#files = new this.library.MemoryFiles()
+    this.#dispatcher = this.#dispatch()
+  }
+
+  readonly #fraction = (): number => {
+    this.#randomState = (Math.imul(this.#randomState, 1_664_525) + 1_013_904_223) >>> 0
+    return this.#randomState / 2 ** 32
+  }
+
+  readonly #random = (into: Uint8Array): void => into.set(into.map(() => this.#fraction() * 256))
+
+  #dispatch(): InstanceType<Library['LeadersDispatcher']> {
+    const { time } = this
+    const dispatcher = new this.library.LeadersDispatcher({
+      clock: time,
+      random: this.#random,
+      wallTime: time.wallTime,
+    })
+    dispatcher.start(this.#server)
+    return dispatcher
+  }
+
+  /** Waits on purpose. That does not count as time that the program needs. */
+  async pause(ms: number): Promise<void> {
+    this.#paused += ms
+    await this.time.sleep(ms)
+  }
+
+  /** Pauses without a leader, as while every tab is closed. */
+  async shutDownFor(ms: number): Promise<void> {
+    this.#dispatcher.stop()
+    await this.pause(ms)
+    this.#dispatcher = this.#dispatch()
+  }
+
+  /** Measures what the program has needed so far. */
+  async cost(): Promise<{ transactions: number; milliseconds: number }> {
+    const milliseconds = Math.round(this.time.now() - this.#paused)
+    const { keeper } = await this.open()
+    const { stat } = await keeper.create('/cost')
+    // The new session and the node are the last two transactions.
+    return { transactions: (stat.czxid % 2 ** 32) - 2, milliseconds }
+  }
+
+  /** Opens a keeper. All devices read one file store, so no file is ever missing. */
+  async open(device = 'laptop'): Promise<Page> {
+    const { library, time: clock } = this
+    const files = this.#filesOf(device)
+    // No program opens a channel, so there is no relay.
+    const parts = { server: this.#server, clock, files, relay: null as never }
+    const backend = new library.MemoryPage({ name: 'test', id: String(++this.#pages) }, parts, () => undefined)
+    let pipe: FramePipe | undefined
+    let outage = Promise.resolve()
+    const connect = async (): Promise<FramePipe> => {
+      await outage
+      pipe = await backend.connect()
+      return this.#delayed(pipe)
+    }
+    const sessions = new library.Sessions(connect, { clock, random: this.#fraction, keptByHost: true })
+    const changes = new EventTarget()
+    const page = {
+      state: 'visible' as PageState,
+      onChange: (listener: () => void, options: AddEventListenerOptions) =>
+        changes.addEventListener('change', listener, options),
+    }
+    const context: TaskQueueContext = {
+      get client() {
+        return sessions.client
+      },
+      renewed: (signal) => sessions.connected(signal === undefined ? {} : { signal }),
+      clock,
+      random: this.#random,
+      wallTime: clock.wallTime,
+      extras: library.LOADED_EXTRAS,
+      files,
+      device,
+      page,
+    }
+    const keeper: Keeper = Reflect.construct(library.Keeper, [
+      { options: { ensemble: 'test' }, backend, sessions, context, notices: [], retired: new AbortController() },
+    ])
+    await keeper.connected()
+    const queue = keeper.queue<AnyTasks>('q')
+    return {
+      keeper,
+      queue,
+      work: (place, module, slots = 1) =>
+        queue.worker(place === 'page' ? module() : () => this.#runner(module()), { slots }),
+      crash: () => {
+        const { sessionId } = keeper
+        backend.cut('The page has crashed.')
+        return this.#server.endSession(sessionId)
+      },
+      disconnect: (ms) => {
+        outage = clock.sleep(ms)
+        pipe?.close()
+      },
+      setState: (state) => {
+        page.state = state
+        changes.dispatchEvent(new Event('change'))
+      },
+    }
+  }
+
+  #filesOf(browser: string): FileKeeper {
+    const files = this.#files
+    return {
+      browser,
+      store: async (content, id) => ({ ...(await files.store(content, id)), holders: [browser] }),
+      copy: (ref) => files.copy(ref),
+      drop: (id) => files.drop(id),
+      has: (ref) => files.has(ref),
+      open: (ref) => files.open(ref),
+    }
+  }
+
+  /** Adds the latency to a pipe. Frames that leave together arrive together. */
+  #delayed(far: FramePipe): FramePipe {
+    let last = { sentAt: 0, acts: [] as (() => void)[] }
+    const later = (act: () => void): void => {
+      if (last.sentAt !== this.time.now()) {
+        const acts: (() => void)[] = []
+        last = { sentAt: this.time.now(), acts }
+        this.time.after(this.#latency, () => {
+          for (const one of acts) one()
+        })
+      }
+      last.acts.push(act)
+    }
+    const near: FramePipe = {
+      send: (frame) => later(() => far.send(frame)),
+      close: () => later(() => far.close()),
+      onframe: null,
+      onclose: null,
+    }
+    far.onframe = (frame) => later(() => near.onframe?.(frame))
+    far.onclose = (reason) => later(() => near.onclose?.(reason))
+    return near
+  }
+
+  /** Runs the build's `serveTasks` in this thread, behind messages that are cloned. */
+  #runner(handlers: Handlers<AnyTasks>): Worker {
+    const inside = new EventTarget()
+    const outside = new EventTarget()
+    let isAlive = true
+    const terminate = (): void => {
+      isAlive = false
+    }
+    const postTo = (target: EventTarget) => (message: unknown) => {
+      const data = structuredClone(message)
+      this.time.after(0, () => isAlive && target.dispatchEvent(new MessageEvent('message', { data })))
+    }
+    const scope = Object.assign(inside, this.time.globals, { postMessage: postTo(outside), close: terminate })
+    this.library.serveTasksIn(scope as unknown as PoolScope, handlers)
+    return Object.assign(outside, { postMessage: postTo(inside), terminate }) as unknown as Worker
+  }
+}
