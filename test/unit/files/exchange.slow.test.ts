@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
 import type { FileProgress, FileRef } from '../../../src/files/api.ts'
-import type { KeptFile } from '../../../src/files/host.ts'
 import { decodeMessage } from '../../../src/files/messages.ts'
+import type { Upload } from '../../../src/files/upload.ts'
 import { ensureNode } from '../../../src/recipes/nodes.ts'
 import { Assembler } from '../../../src/transport/framing.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { contentOf } from './content.ts'
-import { Browser, type FileTab, link, progressReports } from './stage.ts'
+import { Browser, type FileTab, link, progressReports, upload } from './stage.ts'
 
 const PIECE = LIMITS.filePieceBytes
 const OWNER = '/tasks/t1'
@@ -30,13 +30,13 @@ const connect = (a: 0 | 1 | 2, b: 0 | 1 | 2, tap?: (frame: Uint8Array) => Uint8A
   link([pages[a], browsers[a]], [pages[b], browsers[b]], tap)
 
 async function add(page: FileTab, size: number, owner = OWNER): Promise<FileRef> {
-  const kept = await tabs.until(page.host.keep(new Blob([contentOf(size)]), owner))
+  const kept = await tabs.until(upload(page, new Blob([contentOf(size)])))
   await write(page, kept, owner)
   return kept.ref
 }
 
-const write = (page: FileTab, { ops }: KeptFile, owner = OWNER) =>
-  tabs.until(page.client.multi([...ops, { op: 'create', path: owner }]))
+const write = (page: FileTab, kept: Upload, owner = OWNER) =>
+  tabs.until(page.client.multi([...kept.ownedBy(owner), { op: 'create', path: owner }]))
 
 async function isWhole(page: FileTab, ref: FileRef): Promise<boolean> {
   const file = await tabs.until(page.host.open(ref))
@@ -52,7 +52,7 @@ it('a file is kept when two browsers have it, and its progress is reported until
   connect(0, 1)
   const { reports, onProgress } = progressReports()
   const size = 3 * PIECE + 5
-  const kept = await tabs.until(pages[0].host.keep(new Blob([contentOf(size)]), OWNER, { onProgress }))
+  const kept = await tabs.until(upload(pages[0], new Blob([contentOf(size)]), { onProgress }))
   expect(browsers.map(({ store }) => store.files.size)).toEqual([1, 1, 0])
   await write(pages[0], kept)
   expect(await holdersOf(kept.ref)).toEqual(['b1', 'b2'])
@@ -73,7 +73,7 @@ it('the progress of a file never goes back, also if another browser comes while 
     if (done.push(progress.done) === 2) connect(0, 1)
   }
   const size = 6 * PIECE
-  await tabs.until(pages[0].host.keep(new Blob([contentOf(size)]), OWNER, { onProgress }))
+  await tabs.until(upload(pages[0], new Blob([contentOf(size)]), { onProgress }))
   expect(browsers[1].store.files.size).toBe(1)
   expect(done).toEqual([...done].sort((a, b) => a - b))
   expect(done.at(-1)).toBe(size)
@@ -190,7 +190,7 @@ it.each(['other bytes', 'endless bytes', 'an answer without a request'])(
 it('a transfer that is cancelled in the middle stops on all sides and leaves nothing', async () => {
   const stop = new AbortController()
   connect(0, 1)
-  const keeping = pages[0].host.keep(new Blob([contentOf(30 * PIECE)]), OWNER, {
+  const keeping = upload(pages[0], new Blob([contentOf(30 * PIECE)]), {
     signal: stop.signal,
     onProgress: ({ done, total }) => done > total * 0.7 && stop.abort(),
   })

@@ -3,7 +3,7 @@ import { LIMITS } from '../../../src/base/limits.ts'
 import { ensureNode } from '../../../src/recipes/nodes.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { contentOf } from './content.ts'
-import { Browser, progressReports } from './stage.ts'
+import { Browser, progressReports, upload } from './stage.ts'
 
 let tabs: Tabs
 beforeEach(() => {
@@ -21,11 +21,12 @@ it('a file that one tab keeps can be opened in another tab of its browser', asyn
   const bytes = contentOf(2 * PIECE + 7)
   const { reports, onProgress } = progressReports()
   const photo = new File([bytes], 'cat.jpg', { type: 'image/jpeg' })
-  const kept = await tabs.until(one.host.keep(photo, OWNER, { onProgress }))
+  const kept = await tabs.until(upload(one, photo, { onProgress }))
   expect(kept.ref).toMatchObject({ size: bytes.length, type: 'image/jpeg', name: 'cat.jpg' })
-  expect(reports.at(-1)).toEqual({ done: bytes.length, total: bytes.length })
+  // The second half is for the copy. Without one, the caller reports the end.
+  expect(reports.at(-1)).toEqual({ done: Math.floor(bytes.length / 2), total: bytes.length })
   await tabs.until(ensureNode(one.client, '/tasks'))
-  await tabs.until(one.client.multi([...kept.ops, { op: 'create', path: OWNER }]))
+  await tabs.until(one.client.multi([...kept.ownedBy(OWNER), { op: 'create', path: OWNER }]))
 
   const file = await tabs.until(other.host.open(kept.ref))
   expect([file.name, file.type]).toEqual(['cat.jpg', 'image/jpeg'])
@@ -45,16 +46,17 @@ it('a file that one tab keeps can be opened in another tab of its browser', asyn
 
 it('the space of a file is released if its task was not written, and only then', async () => {
   const browser = new Browser(tabs)
-  const { host, client } = await browser.tab()
-  const dropped = await tabs.until(host.keep(new Blob(['a']), OWNER))
+  const tab = await browser.tab()
+  const { host, client } = tab
+  const dropped = await tabs.until(upload(tab, new Blob(['a'])))
   await tabs.until(host.drop(dropped.ref.id))
   await tabs.until(host.drop(dropped.ref.id))
   expect(await host.held()).toEqual({ files: 0, bytes: 0 })
-  await expect(tabs.until(client.multi(dropped.ops))).rejects.toMatchObject({ code: 'NoNode' })
+  await expect(tabs.until(client.multi(dropped.ownedBy(OWNER)))).rejects.toMatchObject({ code: 'NoNode' })
 
-  const kept = await tabs.until(host.keep(new Blob(['b']), OWNER))
+  const kept = await tabs.until(upload(tab, new Blob(['b'])))
   await tabs.until(ensureNode(client, '/tasks'))
-  await tabs.until(client.multi([...kept.ops, { op: 'create', path: OWNER }]))
+  await tabs.until(client.multi([...kept.ownedBy(OWNER), { op: 'create', path: OWNER }]))
   // A page calls this after a transaction whose answer was lost.
   await tabs.until(host.drop(kept.ref.id))
   expect(await host.held()).toEqual({ files: 1, bytes: 1 })
@@ -63,7 +65,7 @@ it('the space of a file is released if its task was not written, and only then',
 it('the files of a page that died before its task was written are deleted', async () => {
   const browser = new Browser(tabs)
   const [one, other] = [await browser.tab(), await browser.tab()]
-  await tabs.until(one.host.keep(new Blob(['a']), OWNER))
+  await tabs.until(upload(one, new Blob(['a'])))
   other.host.startMaintenance()
   await tabs.pass(COLLECTED)
   expect(browser.store.files.size).toBe(1)
@@ -75,12 +77,13 @@ it('the files of a page that died before its task was written are deleted', asyn
 
 it('files are refused that are too large, have no room, or cannot be read any more', async () => {
   const browser = new Browser(tabs)
-  const { host, client } = await browser.tab()
+  const tab = await browser.tab()
+  const { client } = tab
   const huge = { size: LIMITS.fileBytesMax + 1, type: '' } as Blob
-  await expect(tabs.until(host.keep(huge, OWNER))).rejects.toMatchObject({ code: 'TooLarge' })
+  await expect(tabs.until(upload(tab, huge))).rejects.toMatchObject({ code: 'TooLarge' })
 
   browser.store.free = 10
-  await expect(tabs.until(host.keep(new Blob(['a'.repeat(30)]), OWNER))).rejects.toMatchObject({
+  await expect(tabs.until(upload(tab, new Blob(['a'.repeat(30)])))).rejects.toMatchObject({
     code: 'QuotaExceeded',
     message: expect.stringContaining('20 bytes are missing'),
   })
@@ -92,7 +95,7 @@ it('files are refused that are too large, have no room, or cannot be read any mo
     if (from >= PIECE) throw new DOMException('It was moved.', 'NotFoundError')
     return slice(from, to)
   }
-  await expect(tabs.until(host.keep(moved, OWNER))).rejects.toMatchObject({
+  await expect(tabs.until(upload(tab, moved))).rejects.toMatchObject({
     code: 'BadArguments',
     message: expect.stringContaining('"film.mp4"'),
   })
@@ -102,9 +105,9 @@ it('files are refused that are too large, have no room, or cannot be read any mo
 
 it('storing a file can be aborted, and leaves nothing behind', async () => {
   const browser = new Browser(tabs)
-  const { host } = await browser.tab()
+  const tab = await browser.tab()
   const stop = new AbortController()
-  const keeping = host.keep(new Blob([contentOf(5 * PIECE)]), OWNER, {
+  const keeping = upload(tab, new Blob([contentOf(5 * PIECE)]), {
     signal: stop.signal,
     onProgress: ({ done }) => done > PIECE && stop.abort(),
   })
@@ -133,10 +136,10 @@ it('a file is never deleted while it is being kept, at whatever step', async () 
     }
     return part
   }
-  const kept = await tabs.until(one.host.keep(slow, OWNER), 10 * COLLECTED)
+  const kept = await tabs.until(upload(one, slow), 10 * COLLECTED)
   await tabs.pass(COLLECTED)
   await tabs.until(ensureNode(one.client, '/tasks'))
-  await tabs.until(one.client.multi([...kept.ops, { op: 'create', path: OWNER }]))
+  await tabs.until(one.client.multi([...kept.ownedBy(OWNER), { op: 'create', path: OWNER }]))
   await tabs.pass(COLLECTED)
   expect(collected).toEqual([])
   expect((await other.host.open(kept.ref)).size).toBe(14 * PIECE)

@@ -1,6 +1,7 @@
 import type { ReplicaId } from '../../../src/base/ids.ts'
-import type { FileProgress } from '../../../src/files/api.ts'
+import type { FileProgress, KeepOptions } from '../../../src/files/api.ts'
 import { FileHost, type HostParts } from '../../../src/files/host.ts'
+import { Upload } from '../../../src/files/upload.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { type MemoryLinkOptions, memoryLinkPair } from '../../fixtures/memory-link.ts'
 import type { Release } from '../../simulation/tasks/releases.ts'
@@ -92,4 +93,20 @@ export function progressReports(): {
 } {
   const reports: FileProgress[] = []
   return { reports, onProgress: (progress) => reports.push(progress) }
+}
+
+/** Stores a file and its second copy, as a page does before it writes the file's task. */
+export async function upload(
+  { client, host, random }: FileTab,
+  content: Blob,
+  options: KeepOptions = {},
+): Promise<Upload> {
+  const stored = await Upload.store({ client, files: host, random }, content, options)
+  try {
+    await stored.copy(options)
+  } catch (error) {
+    await stored.drop()
+    throw error
+  }
+  return stored
 }

@@ -154,7 +154,7 @@ describe('an ensemble that is opened with a secret', () => {
 
 it('a secret is recognized by a tag that is not its key', async () => {
   const key = (byte: number) => new Uint8Array(32).fill(byte)
-  expect(await tagOf(key(1))).toMatch(/^[0-9a-f]{32}$/)
-  expect(await tagOf(key(1))).toBe(await tagOf(key(1)))
-  expect(await tagOf(key(2))).not.toBe(await tagOf(key(1)))
+  // Each tag is the first half of the SHA-256 of "tabkeeper kept\n" and the key. Logs store it.
+  expect(await tagOf(key(1))).toBe('80c17f37fff5253b1fe94e71d1f0b85c')
+  expect(await tagOf(key(2))).toBe('6c1da91719649e56eedb4f948f836f03')
 })

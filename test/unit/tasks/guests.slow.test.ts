@@ -7,7 +7,7 @@ import type { GuestNetwork, GuestTerms } from '../../../src/task-model/guest-typ
 import { NonRetryable } from '../../../src/task-model/task-error.ts'
 import type { AnyTasks, Handler } from '../../../src/task-model/task-types.ts'
 import { packResults } from '../../../src/task-model/values/guest-result.ts'
-import { type FromGuest, GuestChannel, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
+import { type FromGuest, GuestChannel, REVISION, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
 import { GuestRunner } from '../../../src/task-worker/guests/guest-runner.ts'
 import { PageExecutor } from '../../../src/task-worker/page-executor.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
@@ -56,7 +56,7 @@ async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQu
           message.kind === 'run' ? act(message, channel, pipe) : message.kind === 'bye' && resolve(message.reason),
         closed: resolve,
       })
-      channel.send({ kind: 'hello', names: ['double'], slots: 1 })
+      channel.send({ kind: 'hello', names: ['double'], slots: 1, revision: REVISION })
     })
   return { tab, queue, link, guest, rogue }
 }
@@ -96,7 +96,7 @@ test('beside guests that misbehave in every way, each task gets the right result
     ),
     rogue((_, __, pipe) => pipe.send(packet(1, new Uint8Array(1000)))),
     rogue((_, channel) => {
-      for (let i = 0; i < 10_000; i++) channel.send({ kind: 'hello', names: ['double'], slots: 16 })
+      for (let i = 0; i < 10_000; i++) channel.send({ kind: 'hello', names: ['double'], slots: 16, revision: REVISION })
     }),
   ]
   await tabs.pass(500)
