@@ -2,6 +2,7 @@
 // `--list` only prints the names as JSON.
 import { runStages, secondsSince } from './run.ts'
 import { type Stage, selectStages } from './table.ts'
+import { type Plan, skipWithoutBrowser } from './without-browser.ts'
 
 const [tier, ...words] = process.argv.slice(2) as [Stage['tier'], ...string[]]
 const command = tier === 'test' ? 'npm test' : `npm run test:${tier}`
@@ -33,7 +34,13 @@ try {
     words.filter((word) => word !== '--list'),
   )
   if (words.includes('--list')) console.log(JSON.stringify(stages.map(({ name }) => name)))
-  else process.exitCode = await main(stages)
+  else {
+    const maySkip = tier === 'test' && !process.env['CI']
+    const plan: Plan = maySkip ? await skipWithoutBrowser(stages) : { stages }
+    if (plan.notice) console.log(plan.notice)
+    process.exitCode = await main(plan.stages)
+    if (plan.notice) console.log(plan.notice)
+  }
 } catch (error) {
   console.error(error instanceof Error ? error.message : error)
   process.exitCode = 2

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { createWriteStream, mkdirSync, rmSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { stripVTControlCharacters } from 'node:util'
+import { withoutShell } from '../programs.ts'
 import { HAS_AUTOGROUPS, runWhenIdle } from './priority.ts'
 import { inShort, readReport, type Tests } from './reports.ts'
 import type { Stage } from './table.ts'
@@ -22,7 +23,7 @@ export const secondsSince = (start: number): number => Math.round((performance.n
 
 /** Runs the stage's command, and resolves with its exit code and its lines. */
 function execute({ name, command, env, runner, lane }: Stage): Promise<{ status: number; lines: string[] }> {
-  const [program = '', ...args] = command
+  const [program, args] = withoutShell(command)
   if (runner === 'vitest') args.push('--reporter=default', '--reporter=json', `--outputFile.json=out/${name}.json`)
   const lines: string[] = []
   const log = createWriteStream(`out/${name}.log`)

@@ -59,11 +59,14 @@ const MUTANT_SAMPLE = [
 /** Words in the titles of the stories that guard data or locks, or that link two browsers. */
 const ENGINE_STORIES = ['data', 'lock', 'task', 'closed', 'crashes', 'reloaded', 'goes', 'browser joins']
 
+/** The files with tests that are tagged @smoke. Loading all others would double the stage's time. */
+const SMOKE_FILES = ['ensemble', 'readme', 'recipes', 'signaling'].map((name) => `test/browser/${name}.spec.ts`)
+
 const TEST: Readonly<Record<string, Work>> = {
   types: onAllCores(npx('tsc', '-b')),
   lint: onAllCores(npx('biome', 'ci', '.')),
   unit: onAllCores(vitest('--project', 'quick*')),
-  smoke: browser('--grep', '@smoke'),
+  smoke: browser('--grep', '@smoke', ...SMOKE_FILES),
   'sim-quick-zab': seeds('zab', '1-3'),
   'sim-quick-tasks': seeds('tasks', '1-1'),
   'sim-quick-walk': seeds('walk', '1-200'),

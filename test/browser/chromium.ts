@@ -18,6 +18,7 @@ import { pipeline } from 'node:stream/promises'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync, createBrotliDecompress } from 'node:zlib'
 import { type BrowserContext, chromium } from '@playwright/test'
+import { browserPaths } from './installed-browsers.ts'
 
 /** A Chromium that can be started here, and what its process needs in its environment. */
 export interface Chromium {
@@ -31,29 +32,34 @@ const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
 const CACHE = join(top, 'node_modules/.cache/tabkeeper')
 /** Libraries and fonts in the npm package. Its old versions have both in `aws`. */
 const ARCHIVES = ['al2023.tar.br', 'fonts.tar.br', 'aws.tar.br']
-const SYSTEM_NAMES = ['chromium', 'google-chrome-stable', 'google-chrome', 'chromium-browser']
+
+export const NO_CHROMIUM =
+  'No browser was found: install Chrome, Chromium or Edge, set CHROMIUM_PATH to one, or run npx playwright install chromium.'
 
 /**
- * The first one that is there: CHROMIUM_PATH, a Chromium or Chrome in PATH, the one in the npm
- * package `@sparticuz/chromium` (x64 Linux), or Playwright's own. `TABKEEPER_CHROMIUM=npm` (or
- * `system`, `playwright`) chooses one kind. Throws an Error whose message is one sentence that
- * names what to install.
+ * Returns the first browser that exists: CHROMIUM_PATH, an installed Chrome, Chromium or Edge, the
+ * one in the npm package `@sparticuz/chromium` (x64 Linux), or Playwright's own.
+ * `TABKEEPER_CHROMIUM=npm` (or `system`, `playwright`) chooses one kind.
  */
-export async function findChromium(): Promise<Chromium> {
+export async function chromiumIfAny(): Promise<Chromium | null> {
   const wanted = process.env['TABKEEPER_CHROMIUM']
   const path = process.env['CHROMIUM_PATH']
   if (path && wanted === undefined) {
     if (!existsSync(path)) throw new Error(`CHROMIUM_PATH names ${path}, where there is no file.`)
     return { executablePath: path, env: {}, source: 'path' }
   }
-  const found =
+  return (
     (wanted === undefined || wanted === 'system' ? systemChromium() : null) ??
     (wanted === undefined || wanted === 'npm' ? await npmChromium() : null) ??
     (wanted === undefined || wanted === 'playwright' ? playwrightChromium() : null)
-  if (found) return found
-  throw new Error(
-    'No Chromium was found: install the package chromium, set CHROMIUM_PATH to a browser, or run npx playwright install chromium.',
   )
+}
+
+/** The same, but throws an Error that names what to install if there is none. */
+export async function findChromium(): Promise<Chromium> {
+  const found = await chromiumIfAny()
+  if (found === null) throw new Error(NO_CHROMIUM)
+  return found
 }
 
 /**
@@ -102,18 +108,14 @@ export async function launchChromium(profile: string, found?: Chromium, baseURL?
 }
 
 function systemChromium(): Chromium | null {
-  for (const name of SYSTEM_NAMES) {
-    for (const dir of (process.env['PATH'] ?? '').split(delimiter)) {
-      const file = join(dir, name)
-      if (dir !== '' && isExecutable(file) && answersVersion(file))
-        return { executablePath: file, env: {}, source: 'system' }
-    }
-  }
-  return null
+  const file = browserPaths(process.platform, process.env).find((one) => isExecutable(one) && isBrowser(one))
+  return file === undefined ? null : { executablePath: file, env: {}, source: 'system' }
 }
 
 /** Some distributions install a launcher script that only asks to install the browser. */
-function answersVersion(file: string): boolean {
+function isBrowser(file: string): boolean {
+  // On Windows, `--version` opens a window instead of printing the version.
+  if (process.platform === 'win32') return true
   return spawnSync(file, ['--version'], { timeout: 20_000, stdio: 'ignore' }).status === 0
 }
 

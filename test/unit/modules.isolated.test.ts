@@ -18,11 +18,14 @@ const table = JSON.parse(readFileSync(join(top, 'modules.json'), 'utf8')) as {
 /** Names that do not tell what a file is for. */
 const EMPTY_NAMES = /^(?:utils?|helpers?|common|misc|shared|manager|.*-(?:utils?|helpers?|manager))\./
 
+/** Returns a path relative to the checkout, with forward slashes on every platform. */
+const fromTop = (path: string): string => relative(top, path).replaceAll('\\', '/')
+
 function sources(dir: string): string[] {
   return readdirSync(join(top, dir), { recursive: true, encoding: 'utf8', withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.(?:ts|mjs)$/.test(entry.name))
-    .filter((entry) => !/node_modules|\.cache/.test(relative(top, entry.parentPath)))
-    .map((entry) => relative(top, join(entry.parentPath, entry.name)))
+    .filter((entry) => !/node_modules|\.cache/.test(fromTop(entry.parentPath)))
+    .map((entry) => fromTop(join(entry.parentPath, entry.name)))
     .sort()
 }
 
@@ -41,7 +44,7 @@ function imported(path: string, without: RegExp | string = ''): string[] {
 
 /** Returns the paths of the files that these imports of a file name. Packages are left out. */
 const resolved = (path: string, names: readonly string[]): string[] =>
-  names.filter((name) => name.startsWith('.')).map((name) => relative(top, join(top, dirname(path), name)))
+  names.filter((name) => name.startsWith('.')).map((name) => fromTop(join(top, dirname(path), name)))
 
 /** Returns the files whose code a file imports, statically or dynamically, without type imports. */
 const codeImportedBy = (path: string): string[] =>

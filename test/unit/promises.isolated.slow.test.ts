@@ -25,7 +25,9 @@ beforeAll(async () => {
 }, 600_000)
 
 /** True if the stage, or another shard of it, runs this browser test. */
-function selects({ runner, command }: Stage, { title, tags }: JSONReportSpec): boolean {
+function selects({ runner, command }: Stage, { title, tags, file }: JSONReportSpec): boolean {
+  const files = command.filter((word) => word.endsWith('.spec.ts'))
+  if (files.length > 0 && !files.includes(`test/browser/${file}`)) return false
   const text = [title, ...tags.map((tag) => `@${tag}`)].join(' ')
   const matches = (flag: string): boolean | undefined =>
     command.includes(flag) ? new RegExp(command[command.indexOf(flag) + 1] ?? '').test(text) : undefined
