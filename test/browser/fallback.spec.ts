@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Keeper } from '../../src/index.ts'
 import { SignalServer } from '../../src/node/index.ts'
-import { RECENT_RELEASES } from '../fixtures/releases/releases.ts'
+import { mixedSince } from '../fixtures/releases/releases.ts'
 import { freePort, Program } from '../integration/servers/process.ts'
 import { FAULTS, Firewall, hideCandidates, removeWebRtc } from './broken-webrtc.ts'
 import { expect, type Page } from './fixtures.ts'
@@ -129,8 +129,8 @@ for (const side of ['dials', 'is dialed']) {
       await expect.poll(() => firewall.dropped > 0).toBe(firewall.passes !== 'all')
     })
 
-  for (const release of RECENT_RELEASES)
-    test(`all roles are relayed if the side that ${side} is of ${release}`, async ({ browsers, servers }) => {
+  for (const [release, details] of mixedSince('0.5'))
+    test(`all roles are relayed if the side that ${side} is of ${release}`, details, async ({ browsers, servers }) => {
       const [owner, visitor] = (await browsers(2)) as [Page, Page]
       await (await loadRelease(side === 'dials' ? visitor : owner, release)).evaluate(hideCandidates)
       await meet(owner, visitor, await servers.signal())

@@ -1,15 +1,15 @@
 // Each page here has Web Locks and channels of its own, so it takes over the log of a running page.
 import type { BrowserContext } from '@playwright/test'
-import { pageOf } from '../fixtures/releases/releases.ts'
+import { pageOf, type Release } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open } from './in-page.ts'
 
 /** The way in which this build fences, or a release. Since 0.6, WebKit fences by a mark. */
-type Owner = 'mark' | 'version' | '0.4' | '0.5' | '0.6' | '0.6 mark'
+type Owner = 'mark' | 'version' | Release | `${Release} mark`
 
 /**
- * Each of today's owners follows and precedes both of them, 0.5, and its own kind of 0.6. The
- * founder allows a journal.
+ * Each of today's owners follows and precedes both of them, 0.5, and its own kind of 0.6 and 0.7.
+ * The founder allows a journal.
  */
 const OWNERS: readonly Owner[] = [
   'mark',
@@ -25,8 +25,12 @@ const OWNERS: readonly Owner[] = [
   'mark',
   '0.6 mark',
   'mark',
+  '0.7 mark',
+  'mark',
   'version',
   '0.6',
+  'version',
+  '0.7',
   'version',
 ]
 
@@ -50,7 +54,7 @@ async function openAs(context: BrowserContext, owner: Owner, realm: number, hasJ
   await page.goto(
     owner === 'mark' || owner === 'version'
       ? '/test/browser/pages/blank.html'
-      : pageOf(owner === '0.6 mark' ? '0.6' : owner),
+      : pageOf(owner.replace(' mark', '') as Release),
   )
   await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   await open(page, 'fenced')

@@ -1,5 +1,5 @@
 import { databaseName } from '../../src/storage/names.ts'
-import { pageOf, RECENT_RELEASES, type Release } from '../fixtures/releases/releases.ts'
+import { mixedSince, pageOf, RELEASES, type Release } from '../fixtures/releases/releases.ts'
 import { expect, type Page, type Profile, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, loadRelease, open, settled } from './in-page.ts'
 
@@ -80,7 +80,7 @@ test('the whole browser ends while acknowledged writes are in journals only: one
   expect(await childrenOf(alone, '/kept')).toEqual(TWENTY)
 })
 
-for (const release of RECENT_RELEASES)
+for (const release of RELEASES.slice(RELEASES.indexOf('0.5')))
   test(`the writes in the journal of the only tab of ${release} open in the current build`, async ({ profile }) => {
     const [old] = (await journaled(profile, 'journal', 1, release)) as [Page]
     await writeTwenty(old)
@@ -91,27 +91,29 @@ for (const release of RECENT_RELEASES)
     expect(await childrenOf(today, '/kept')).toEqual(TWENTY)
   })
 
-for (const [build, path] of [
-  ['this build', '/test/browser/pages/blank.html'],
-  ...RECENT_RELEASES.map((release) => [release, pageOf(release)] as const),
+for (const [build, path, details] of [
+  ['this build', '/test/browser/pages/blank.html', {}],
+  ...mixedSince('0.5').map(([release, details]) => [release, pageOf(release), details] as const),
 ] as const) {
-  test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
-    profile,
-  }) => {
-    const pages = await journaled(profile, 'journal')
-    const last = await pages[1]?.evaluate(async () => {
-      // Two moves happen meanwhile. The values have many lengths, so new records end amid old ones.
-      for (let n = 0, end = performance.now() + 2500; ; n++) {
-        const { version } = await window.keeper.setData('/kept', 'x'.repeat(n % 97))
-        if (performance.now() > end) return version
-      }
-    })
-    await profile.restart()
-    const alone = await profile.open(path)
-    await alone.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
-    await open(alone, 'journal')
-    expect(await alone.evaluate(async () => (await window.keeper.exists('/kept'))?.version)).toBe(last)
-  })
+  test(
+    `the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`,
+    details,
+    async ({ profile }) => {
+      const pages = await journaled(profile, 'journal')
+      const last = await pages[1]?.evaluate(async () => {
+        // Two moves happen meanwhile. The values have many lengths, so new records end amid old ones.
+        for (let n = 0, end = performance.now() + 2500; ; n++) {
+          const { version } = await window.keeper.setData('/kept', 'x'.repeat(n % 97))
+          if (performance.now() > end) return version
+        }
+      })
+      await profile.restart()
+      const alone = await profile.open(path)
+      await alone.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
+      await open(alone, 'journal')
+      expect(await alone.evaluate(async () => (await window.keeper.exists('/kept'))?.version)).toBe(last)
+    },
+  )
 }
 
 test('a page of the first release leaves logs with journals as they are, and nothing is lost', async ({ profile }) => {

@@ -1,5 +1,5 @@
 import type { Keeper } from '../../src/index.ts'
-import { COMPATIBLE_RELEASES, pageOf, RECENT_RELEASES } from '../fixtures/releases/releases.ts'
+import { mixedSince, pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, inspectAll, open, settled } from './in-page.ts'
 
@@ -33,11 +33,13 @@ const results = (page: Page, names: readonly string[]) =>
     return [...single, ...(await Promise.all([...list, next].map((task) => task.result({ timeout: 60_000 }))))]
   }, names)
 
-for (const release of COMPATIBLE_RELEASES) {
+for (const [release, { tag }] of mixedSince('0.3')) {
   const path = pageOf(release)
-  const tag = RECENT_RELEASES.includes(release) ? [] : ['@slow']
 
-  test(`tabs of ${release} and of this one do each other’s tasks, whichever leads`, async ({ openPage, tabs }) => {
+  test(`tabs of ${release} and of this one do each other’s tasks, whichever leads`, { tag }, async ({
+    openPage,
+    tabs,
+  }) => {
     const openPrevious = (): Promise<Page> => previousPage(openPage(path))
     const first = await openPrevious()
     await work(first, 'before')

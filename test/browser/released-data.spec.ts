@@ -1,8 +1,9 @@
 // What a released build has stored opens with today's, and servers of recent releases work
 // together with today's pages.
 
-import { RECENT_RELEASES, RELEASES, type Release } from '../fixtures/releases/releases.ts'
+import { mixedSince, RELEASES, type Release } from '../fixtures/releases/releases.ts'
 import { CONTINUED, continueAfter06, storeWith06 } from '../fixtures/releases/stored-by-0.6.ts'
+import { CONTINUED_AFTER_07, continueAfter07, storeWith07 } from '../fixtures/releases/stored-by-0.7.ts'
 import { connected, overTcp } from '../integration/zookeeper/clients.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, loadRelease, open, settled } from './in-page.ts'
@@ -120,40 +121,41 @@ for (const release of RELEASES.slice(RELEASES.indexOf('0.4'))) {
   })
 }
 
-for (const release of RECENT_RELEASES) {
-  test(`pages and signaling servers of ${release} and of today take turns with one server log`, async ({
-    browsers,
-    servers,
-  }) => {
-    const turns: readonly (readonly [server: Release | 'today', page: Release | 'today'])[] = [
-      [release, release],
-      [release, 'today'],
-      ['today', release],
-      ['today', 'today'],
-    ]
-    let port = '0'
-    for (const [turn, [serverBuild, pageBuild]] of turns.entries()) {
-      const args = ['signal', '--listen', `127.0.0.1:${port}`, '--keep', servers.folder]
-      const server = servers.command(serverBuild, turn === 0 ? [...args, '--first-start'] : args)
-      port = await server.waitFor(/introducing pages at \S*127\.0\.0\.1:(\d+)/)
-      // Each turn has a new browser, which can get the data only from the server.
-      const [page] = (await browsers(1)) as [Page]
-      if (pageBuild !== 'today') await loadRelease(page, pageBuild)
-      await open(page, 'app', { signaling: [`ws://127.0.0.1:${port}/`], secret })
-      // An invitation moves the vote to the server.
-      await page.evaluate(() => window.keeper.invitation())
-      const { replica } = await inspect(page)
-      await expect.poll(async () => (await inspect(page)).voters).not.toContain(replica)
-      await page.evaluate(
-        (n) => window.keeper.create(`/turns/${n}`, null, { parents: true }).then(() => undefined),
-        turn,
-      )
-      expect(await childrenOf(page, '/turns')).toHaveLength(turn + 1)
-      await page.close()
-      server.kill('SIGTERM')
-      await server.exit
-    }
-  })
+for (const [release, details] of mixedSince('0.5')) {
+  test(
+    `pages and signaling servers of ${release} and of today take turns with one server log`,
+    details,
+    async ({ browsers, servers }) => {
+      const turns: readonly (readonly [server: Release | 'today', page: Release | 'today'])[] = [
+        [release, release],
+        [release, 'today'],
+        ['today', release],
+        ['today', 'today'],
+      ]
+      let port = '0'
+      for (const [turn, [serverBuild, pageBuild]] of turns.entries()) {
+        const args = ['signal', '--listen', `127.0.0.1:${port}`, '--keep', servers.folder]
+        const server = servers.command(serverBuild, turn === 0 ? [...args, '--first-start'] : args)
+        port = await server.waitFor(/introducing pages at \S*127\.0\.0\.1:(\d+)/)
+        // Each turn has a new browser, which can get the data only from the server.
+        const [page] = (await browsers(1)) as [Page]
+        if (pageBuild !== 'today') await loadRelease(page, pageBuild)
+        await open(page, 'app', { signaling: [`ws://127.0.0.1:${port}/`], secret })
+        // An invitation moves the vote to the server.
+        await page.evaluate(() => window.keeper.invitation())
+        const { replica } = await inspect(page)
+        await expect.poll(async () => (await inspect(page)).voters).not.toContain(replica)
+        await page.evaluate(
+          (n) => window.keeper.create(`/turns/${n}`, null, { parents: true }).then(() => undefined),
+          turn,
+        )
+        expect(await childrenOf(page, '/turns')).toHaveLength(turn + 1)
+        await page.close()
+        server.kill('SIGTERM')
+        await server.exit
+      }
+    },
+  )
 
   for (const [gatewayBuild, pageBuild] of [
     [release, 'today'],
@@ -180,7 +182,8 @@ for (const release of RECENT_RELEASES) {
   }
 }
 
-for (const release of RECENT_RELEASES) {
+// Release 0.5 was the first to store these.
+for (const release of RELEASES.slice(RELEASES.indexOf('0.5'))) {
   test(`packed inputs and results of ${release} open in the current build`, async ({ profile }) => {
     const [old] = (await profile.tabs(1)) as [Page]
     await open(await loadRelease(old, release), 'app')
@@ -280,10 +283,11 @@ for (const release of RECENT_RELEASES) {
   })
 }
 
+const keeperOf = (page: Page) => page.evaluateHandle(() => window.keeper)
+
 test('spilled results, the ledger of a job and a stopped group of 0.6 open in the current build', async ({
   profile,
 }) => {
-  const keeperOf = (page: Page) => page.evaluateHandle(() => window.keeper)
   const [old] = (await profile.tabs(1)) as [Page]
   await open(await loadRelease(old, '0.6'), 'app')
   expect((await (await keeperOf(old)).evaluate(storeWith06)).files).toBeGreaterThan(0)
@@ -292,4 +296,15 @@ test('spilled results, the ledger of a job and a stopped group of 0.6 open in th
   const [today] = (await profile.tabs(1)) as [Page]
   await open(today, 'app')
   expect(await (await keeperOf(today)).evaluate(continueAfter06)).toEqual(CONTINUED)
+})
+
+test('mapped ids, an incomplete job and a half-deleted job of 0.7 open in the current build', async ({ profile }) => {
+  const [old] = (await profile.tabs(1)) as [Page]
+  await open(await loadRelease(old, '0.7'), 'app')
+  expect(await (await keeperOf(old)).evaluate(storeWith07)).toMatch(/5 results .*deleted/)
+  await profile.restart()
+
+  const [today] = (await profile.tabs(1)) as [Page]
+  await open(today, 'app')
+  expect(await (await keeperOf(today)).evaluate(continueAfter07)).toEqual(CONTINUED_AFTER_07)
 })

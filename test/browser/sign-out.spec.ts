@@ -1,7 +1,7 @@
 // `Keeper.forget` has one commit point: whatever interrupts it, the next visitor gets either all of
 // the user's data, while the call has not resolved, or an empty application.
 import type { Dialog } from 'puppeteer-core'
-import { pageOf } from '../fixtures/releases/releases.ts'
+import { mixedSince, pageOf } from '../fixtures/releases/releases.ts'
 import { expect, test } from './fixtures.ts'
 import { AWAKE, type Puppet, Puppets } from './puppets.ts'
 import { LogServer } from './server-vote.ts'
@@ -191,6 +191,25 @@ test('a page crashes at each stage of signing out', () => disturb(['crash'], STA
 test('a page crashes after the commit point, beside a frozen tab', () =>
   disturb(['freeze', 'crash'], ['removeItem tabkeeper:groups']))
 
+test('a sign-out that 0.7 has committed before a crash is completed by the current build', async () => {
+  const old = await puppets.open()
+  await old.page.goto(puppets.origin + pageOf('0.7'))
+  await old.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
+  const user = await visit(old)
+  await save(old)
+  old.page.once('dialog', () => process.kill(old.pid, 'SIGKILL'))
+  const crashed = new Promise((resolve) => old.page.once('error', resolve))
+  // The call never returns, because its page crashes.
+  signOut(old, 'removeItem tabkeeper:groups').catch(() => undefined)
+  await crashed
+  await old.page.close()
+
+  const tab = await puppets.open()
+  expect(await stored(tab, user.id)).not.toEqual([])
+  await expectEmpty(tab, user, await visit(tab))
+  await untilDeleted(tab, user.id)
+})
+
 for (const faults of [['crash'], ['freeze'], ['freeze', 'crash']] as const) {
   test(`signing out survives a ${faults.join(' and a ')} at every step @slow`, async () => {
     test.setTimeout(900_000)
@@ -198,9 +217,8 @@ for (const faults of [['crash'], ['freeze'], ['freeze', 'crash']] as const) {
   })
 }
 
-for (const release of ['this release', '0.6', '0.5'] as const) {
-  const tag = release === 'this release' ? [] : ['@slow']
-  test(`beside a frozen tab of ${release}, the user signs out, and returns by an invitation`, { tag }, async () => {
+for (const [release, details] of [['this release', {}], ...mixedSince('0.5')] as const) {
+  test(`beside a frozen tab of ${release}, the user signs out, and returns by an invitation`, details, async () => {
     const server = new LogServer()
     await server.start('--first-start')
     try {

@@ -1,6 +1,6 @@
 import { databaseName } from '../../src/storage/names.ts'
 import { CLAIMS_PER_SCHEMA, SCHEMA_VERSION } from '../../src/storage/schema.ts'
-import { pageOf, RECENT_RELEASES } from '../fixtures/releases/releases.ts'
+import { mixedSince, pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspectAll, open, settled } from './in-page.ts'
 
@@ -16,57 +16,57 @@ declare global {
 const CURRENT = '/test/browser/pages/blank.html'
 const TABS = [0, 1, 2]
 
-for (const release of RECENT_RELEASES) {
-  test(`tabs of ${release} become the current one, one by one, amid writes: nothing acknowledged is lost`, async ({
-    context,
-    openPage,
-    server,
-  }) => {
-    const acknowledged: string[][] = TABS.map(() => [])
-    await context.exposeFunction('acknowledged', (tab: number, node: string) => {
-      acknowledged[tab]?.push(node)
-    })
-    const pages: Page[] = []
-    for (const _ of TABS) {
-      const page = await openPage(pageOf(release))
-      await loaded(page)
-      await open(page, 'upgrade')
-      pages.push(page)
-    }
-    await settled(pages)
-    const identities = (await inspectAll(pages)).map(({ replica }) => replica)
-    await pages[0]?.evaluate(() => window.keeper.create('/written', null).then(() => undefined))
-
-    // The leader first: the other two are of the release and continue without it.
-    const leader = (await inspectAll(pages)).findIndex(({ role }) => role === 'leading')
-    const order = [leader, ...TABS.filter((tab) => tab !== leader)]
-    await alike(pages)
-    for (const [turn, tab] of order.entries()) {
-      await Promise.all(TABS.map((each) => startWriting(pages[each] as Page, each, turn)))
-      await everybodyWrites(acknowledged, TABS)
-      const page = pages[tab] as Page
-      await page.goto(`${server.origin}${CURRENT}`)
-      await everybodyWrites(
-        acknowledged,
-        TABS.filter((each) => each !== tab),
-      )
-      await loaded(page)
-      await open(page, 'upgrade')
-      await startWriting(page, tab, turn + TABS.length)
-      await everybodyWrites(acknowledged, TABS)
-      await Promise.all(pages.map(stopWriting))
-      await settled(pages)
-      // Both builds have made the same tree from the same log.
-      await alike(pages)
-      for (const each of pages) {
-        expect(await childrenOf(each, '/written')).toEqual(expect.arrayContaining(acknowledged.flat()))
+for (const [release, details] of mixedSince('0.5')) {
+  test(
+    `tabs of ${release} become the current one, one by one, amid writes: nothing acknowledged is lost`,
+    details,
+    async ({ context, openPage, server }) => {
+      const acknowledged: string[][] = TABS.map(() => [])
+      await context.exposeFunction('acknowledged', (tab: number, node: string) => {
+        acknowledged[tab]?.push(node)
+      })
+      const pages: Page[] = []
+      for (const _ of TABS) {
+        const page = await openPage(pageOf(release))
+        await loaded(page)
+        await open(page, 'upgrade')
+        pages.push(page)
       }
-    }
-    expect((await inspectAll(pages)).map(({ replica }) => replica)).toEqual(identities)
-    const notices = (await Promise.all(pages.map((page) => page.evaluate(() => window.notices)))).flat()
-    // A link ends with the page at its other end. No page may have reported anything else.
-    expect(notices.filter((notice) => !notice.startsWith('LinkFailed: '))).toEqual([])
-  })
+      await settled(pages)
+      const identities = (await inspectAll(pages)).map(({ replica }) => replica)
+      await pages[0]?.evaluate(() => window.keeper.create('/written', null).then(() => undefined))
+
+      // The leader first: the other two are of the release and continue without it.
+      const leader = (await inspectAll(pages)).findIndex(({ role }) => role === 'leading')
+      const order = [leader, ...TABS.filter((tab) => tab !== leader)]
+      await alike(pages)
+      for (const [turn, tab] of order.entries()) {
+        await Promise.all(TABS.map((each) => startWriting(pages[each] as Page, each, turn)))
+        await everybodyWrites(acknowledged, TABS)
+        const page = pages[tab] as Page
+        await page.goto(`${server.origin}${CURRENT}`)
+        await everybodyWrites(
+          acknowledged,
+          TABS.filter((each) => each !== tab),
+        )
+        await loaded(page)
+        await open(page, 'upgrade')
+        await startWriting(page, tab, turn + TABS.length)
+        await everybodyWrites(acknowledged, TABS)
+        await Promise.all(pages.map(stopWriting))
+        await settled(pages)
+        // Both builds have made the same tree from the same log.
+        await alike(pages)
+        for (const each of pages) {
+          expect(await childrenOf(each, '/written')).toEqual(expect.arrayContaining(acknowledged.flat()))
+        }
+      }
+      expect((await inspectAll(pages)).map(({ replica }) => replica)).toEqual(identities)
+      const notices = (await Promise.all(pages.map((page) => page.evaluate(() => window.notices)))).flat()
+      // A link ends with the page at its other end. No page may have reported anything else.
+      expect(notices.filter((notice) => !notice.startsWith('LinkFailed: '))).toEqual([])
+    },
+  )
 }
 
 test('a later build upgrades the database: an open tab releases it, reports it, and cannot reopen it', async ({

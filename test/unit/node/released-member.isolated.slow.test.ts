@@ -1,26 +1,40 @@
 import { expect, test } from 'vitest'
 import type { Keeper } from '../../../src/index.ts'
 import type { nodeHost } from '../../../src/node/index.ts'
+import { RECENT_RELEASES, type Release } from '../../fixtures/releases/releases.ts'
 import { CONTINUED, continueAfter06, storeWith06 } from '../../fixtures/releases/stored-by-0.6.ts'
+import { CONTINUED_AFTER_07, continueAfter07, storeWith07 } from '../../fixtures/releases/stored-by-0.7.ts'
 import { closedLater, device, folder, group } from './node-devices.ts'
 
 // The path is not a literal, because the generated file has no types.
-const released: { readonly Keeper: typeof Keeper; readonly nodeHost: typeof nodeHost } = await import(
-  new URL('../../fixtures/releases/0.6/node.js', import.meta.url).href
-)
-const hostOf06 = (data: string) => released.nodeHost({ data, webRtc: false })
+const load = (release: Release): Promise<{ readonly Keeper: typeof Keeper; readonly nodeHost: typeof nodeHost }> =>
+  import(new URL(`../../fixtures/releases/${release}/node.js`, import.meta.url).href)
+
+async function openWith(release: Release, data: string): Promise<Keeper> {
+  const released = await load(release)
+  return released.Keeper.open({ ensemble: 'home', host: await released.nodeHost({ data, webRtc: false }) })
+}
 
 test('the folder of a Node member of 0.6 opens with its spilled results, its ledger and its stopped group', async () => {
   const data = folder()
-  const old = await released.Keeper.open({ ensemble: 'home', host: await hostOf06(data) })
+  const old = await openWith('0.6', data)
   expect((await storeWith06(old)).files).toBeGreaterThan(0)
   await old.close()
   expect(await continueAfter06(await device({}, { data }))).toEqual(CONTINUED)
 })
 
-test('Node members of 0.6 and of today run the files of each other', async () => {
+test('the folder of a Node member of 0.7 opens with its mapped ids, an incomplete job and a half-deleted one', async () => {
+  const data = folder()
+  const old = await openWith('0.7', data)
+  expect(await storeWith07(old)).toMatch(/5 results .*deleted/)
+  await old.close()
+  expect(await continueAfter07(await device({}, { data }))).toEqual(CONTINUED_AFTER_07)
+})
+
+test.each(RECENT_RELEASES)('Node members of %s and of today run the files of each other', async (release) => {
+  const released = await load(release)
   const today = await device(await group())
-  const own = { host: await hostOf06(folder()), onNotice: () => undefined }
+  const own = { host: await released.nodeHost({ data: folder(), webRtc: false }), onNotice: () => undefined }
   const old = closedLater(await released.Keeper.join(await today.invitation(), own))
   for (const [name, adding, working] of [
     ['a', today, old],

@@ -7,11 +7,11 @@ import type { StandardSchema } from '../../../src/task-client/schemas.ts'
 import { createLink, listLinks } from '../../../src/task-model/guest-links.ts'
 import type { GuestNetwork, GuestTerms, ServeGuestsOptions } from '../../../src/task-model/guest-types.ts'
 import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
-import { type FromGuest, GuestChannel, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
+import { type FromGuest, GuestChannel, REVISION, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
 import { GuestRunner } from '../../../src/task-worker/guests/guest-runner.ts'
 import { PageExecutor } from '../../../src/task-worker/page-executor.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_5, RELEASE_0_6, type Release, TODAY } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
 
@@ -178,7 +178,7 @@ test('a guest that never gives a task up is dropped, and does not get that task 
   const { connect, guest } = await serve()
   const listener = { announced: ignore, received: ignore, closed: ignore, pinged: () => channel.ping() }
   const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel(connect('page'), here.tab.clock, listener)
-  channel.send({ kind: 'hello', names: ['work'], slots: 1, revision: 2 })
+  channel.send({ kind: 'hello', names: ['work'], slots: 1, revision: REVISION })
   const task = await tabs.until(here.queue.add('work', 0))
   await tabs.pass(185_000)
   expect(await rows()).toMatchObject([{ ended: expect.stringContaining('not given up') }])
@@ -194,7 +194,7 @@ test('a guest that never gives a task up is also dropped if its link has no time
   const { connect } = await serve()
   const listener = { announced: ignore, received: ignore, closed: ignore, pinged: () => channel.ping() }
   const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel(connect('page'), here.tab.clock, listener)
-  channel.send({ kind: 'hello', names: ['work'], slots: 1, revision: 2 })
+  channel.send({ kind: 'hello', names: ['work'], slots: 1, revision: REVISION })
   await tabs.until(here.queue.add('work', 0, { timeout: 2000 }))
   await tabs.pass(185_000)
   expect(await rows()).toMatchObject([{ ended: expect.stringContaining('not given up') }])
@@ -240,6 +240,7 @@ test('a Buffer arrives as bytes at any depth', async () => {
 
 describe.each([
   ['today', TODAY],
+  ['0.7', RELEASE_0_7],
   ['0.6', RELEASE_0_6],
   ['0.5', RELEASE_0_5],
 ])('at a serving page of %s', (_, release) => {

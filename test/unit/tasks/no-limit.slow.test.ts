@@ -8,7 +8,7 @@ import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { decodeRecord } from '../../../src/task-model/records/task-record.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_5, RELEASE_0_6, TODAY } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, TODAY } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage } from './file-queue-tabs.ts'
 
 const NONE = Number.POSITIVE_INFINITY
@@ -31,6 +31,7 @@ afterEach(async () => {
 describe.each([
   ['0.5', RELEASE_0_5],
   ['0.6', RELEASE_0_6],
+  ['0.7', RELEASE_0_7],
   ['today', TODAY],
 ])('with a dispatcher and a worker of %s', (_, release) => {
   let other: OpenedPage

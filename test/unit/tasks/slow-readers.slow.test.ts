@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { removeUnused } from '../../../src/files/maintenance.ts'
 import type { JobResult } from '../../../src/task-client/jobs/job-types.ts'
-import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -37,6 +37,7 @@ async function indexesOf(results: AsyncIterable<JobResult<unknown>>): Promise<nu
 
 test.each([
   ['today', undefined],
+  ['0.7', RELEASE_0_7],
   ['0.6', RELEASE_0_6],
 ])('a loop that stalls gets all files under a dispatcher of %s, and they are deleted later', async (_, release) => {
   await tabs.dispatch({}, 10_000, false, release)

@@ -9,7 +9,7 @@ import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import * as transitions from '../../../src/task-model/transitions.ts'
 import { NO_VALUE } from '../../../src/task-model/values/value.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_4, RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_4, RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
 
 const paths = new QueuePaths('q')
@@ -222,6 +222,7 @@ describe('the codec', () => {
   test.each([
     ['0.4', RELEASE_0_4],
     ['0.6', RELEASE_0_6],
+    ['0.7', RELEASE_0_7],
   ])('writes back what %s has stored, and finds no unknown field in it', async (_, release) => {
     const { queue } = await tabs.page({}, tabs.browser, release)
     const dedup = { key: 'k', mode: 'rerun' } as const
