@@ -42,16 +42,16 @@ function warnOfUnknown(known: Readonly<Record<string, string>>, key: string, at:
 
 /**
  * Warns in the console about a probable mistake that cannot be made an error, because existing
- * programs may rely on it.
+ * programs may rely on it. The console shows `errors` with their stacks.
  */
-export function warn(message: string): void {
+export function warn(message: string, ...errors: readonly unknown[]): void {
   const text = `tabkeeper: ${message}`
-  if (sink !== null) sink(text)
+  if (sink !== null) sink(text, ...errors)
   // biome-ignore lint/style/noRestrictedGlobals: it is for the caller's author; nothing that is decided here depends on it
-  else console.warn(text)
+  else console.warn(text, ...errors)
 }
 
-let sink: ((text: string) => void) | null = null
+let sink: ((text: string, ...errors: readonly unknown[]) => void) | null = null
 
 /** For tests: sends warnings to `to` instead of the console, and lets each appear once again. */
 export function setWarningSink(to: typeof sink): void {

@@ -19,6 +19,7 @@ import { pinSession, untilNextSession, valuesAcrossSessions, type WatchedState }
 import { checkCallback, checkLossPolicy, checkWait, SIGNAL } from './arguments.ts'
 import type { RecipeContext } from './context.ts'
 import { waitSignal } from './deadline.ts'
+import { FailureBackoff, isAbort } from './failure-backoff.ts'
 import { type FencingToken, type LossPolicy, openHold } from './hold.ts'
 import { enterQueue, sortContenders, untilGranted } from './lock-queue.ts'
 import type { Watch } from './node-change.ts'
@@ -58,7 +59,8 @@ export interface Leadership extends Leader {
 export interface LeadOptions {
   /**
    * If true, the page becomes a candidate again after each term, until `signal` aborts. That
-   * includes a term that ended because its session did.
+   * includes a term that ended because its session did. If the function throws, its error is logged
+   * as a warning, and the page rejoins after 250 ms. Repeated errors double that, up to 30 s.
    *
    * @defaultValue false
    */
@@ -68,12 +70,16 @@ export interface LeadOptions {
   /**
    * Decides how soon after a lost connection the leadership's `signal` aborts.
    *
-   * @defaultValue `'suspended'`
+   * By default, a term survives a short interruption. See {@link LossPolicy}.
    */
   readonly lossPolicy?: LossPolicy
 }
 
 const LEAD_OPTIONS: WrongNames<LeadOptions> = { ...SIGNAL, rejoin: 'requeue autoRequeue again', lossPolicy: 'onLoss' }
+
+/** True if a leader's function has thrown only because its term is over. `NoNode` is a guard's. */
+const isEndOfTerm = (error: unknown, term: AbortSignal): boolean =>
+  term.aborted && (isAbort(error, term) || hasCode(error, 'ConnectionLoss', 'NoNode'))
 
 /** The first candidate in the queue, which leads, and the path of its node. */
 interface First {
@@ -88,6 +94,7 @@ interface First {
 export class Election extends Opaque {
   readonly #context: RecipeContext
   readonly #id: string
+  readonly #name: string
   readonly #queue: string
 
   /** @internal */
@@ -95,6 +102,7 @@ export class Election extends Opaque {
     super()
     this.#context = context
     this.#id = id
+    this.#name = name
     this.#queue = `${ELECTIONS_ROOT}/${toNodeName('name', name)}`
   }
 
@@ -104,7 +112,8 @@ export class Election extends Opaque {
    * while the candidate waits, it enters the election again in the next session.
    *
    * Resolves with the result of `fn`, or rejects with its error. With `rejoin`, `fn` runs once in
-   * each term, and the result is that of the term during which `options.signal` aborts.
+   * each term, and the result is that of the term during which `options.signal` aborts. The errors
+   * of earlier terms are logged as warnings.
    *
    * @throws `KeeperError` with `Aborted`, `SessionExpired` or `Closed`. Without `rejoin`, also
    * `NoNode` if another client has deleted the waiting candidate's node.
@@ -121,16 +130,22 @@ export class Election extends Opaque {
     checkCallback(fn)
     const policy = checkLossPolicy(checkWait(options, LEAD_OPTIONS).lossPolicy)
     const rejoin = checkFlag(options.rejoin, 'rejoin')
+    const backoff = new FailureBackoff(this.#context, `the leader of "${this.#name}"`)
     for (;;) {
-      // The signal of the term. It stays null until this candidate leads.
-      let term: AbortSignal | null = null
+      let stage = 'waiting' as 'waiting' | 'leading' | 'failed'
       const session = pinSession(this.#context)
       try {
         const result = await this.#term(
           session,
-          (leadership) => {
-            term = leadership.signal
-            return fn(leadership)
+          async (leadership) => {
+            stage = 'leading'
+            try {
+              return await fn(leadership)
+            } catch (error) {
+              // This must precede the release, which aborts the signal too.
+              if (!isEndOfTerm(error, leadership.signal)) stage = 'failed'
+              throw error
+            }
           },
           policy,
           options.signal,
@@ -138,12 +153,13 @@ export class Election extends Opaque {
         if (!rejoin || options.signal?.aborted) return result
       } catch (error) {
         // Retry if the session ended while the candidate waited. With `rejoin`, also retry if
-        // another client deleted the waiting node, or if the term's signal has aborted, because
-        // `fn` may then have thrown the abort reason. All other errors go to the caller.
-        const lostSession = term === null && sessionIsOver(error)
-        const mayRejoin = rejoin && (term === null ? hasCode(error, 'NoNode') : (term as AbortSignal).aborted)
+        // another client deleted the waiting node, and after a term. All other errors go to the
+        // caller.
+        const lostSession = stage === 'waiting' && sessionIsOver(error)
+        const mayRejoin = rejoin && (stage !== 'waiting' || hasCode(error, 'NoNode'))
         if (options.signal?.aborted || !(lostSession || mayRejoin)) throw error
         if (sessionIsOver(error)) await untilNextSession(this.#context, session, error, options.signal)
+        else if (stage === 'failed') await backoff.failed(error, options.signal)
       }
     }
   }
@@ -152,7 +168,7 @@ export class Election extends Opaque {
   async #term<T>(
     { client, clock, random }: RecipeContext,
     fn: (leadership: Leadership) => T | PromiseLike<T>,
-    policy: LossPolicy,
+    policy: ReturnType<typeof checkLossPolicy>,
     signal: AbortSignal | undefined,
   ): Promise<T> {
     using wait = waitSignal(clock, { signal })
@@ -225,8 +241,15 @@ export class Election extends Opaque {
    * missing, because only the children of an existing node can be watched.
    */
   async #watchQueue(client: ZnodeClient, watch: Watch): Promise<number> {
-    await ensureNode(client, this.#queue, 'container')
-    return sortContenders((await client.getChildren(this.#queue, { watch })).children).length
+    for (;;) {
+      await ensureNode(client, this.#queue, 'container')
+      try {
+        return sortContenders((await client.getChildren(this.#queue, { watch })).children).length
+      } catch (error) {
+        // The leader has just deleted the empty queue.
+        if (!hasCode(error, 'NoNode')) throw error
+      }
+    }
   }
 
   /** Reads the first candidate, and starts over if its node disappears in between. */

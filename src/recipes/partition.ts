@@ -11,6 +11,7 @@ import type { WrongNames } from '../client/known-options.ts'
 import { acrossSessions } from './across-sessions.ts'
 import { checkCallback, checkWait, SIGNAL } from './arguments.ts'
 import { nonce, type RecipeContext } from './context.ts'
+import { FailureBackoff, isAbort } from './failure-backoff.ts'
 import { fnv1a } from './hash.ts'
 import type { Hold } from './hold.ts'
 import { Locks } from './locks.ts'
@@ -104,7 +105,9 @@ export class Partition extends Opaque {
    * item moves away and back, or its lock was lost, for example in a disconnect.
    *
    * Resolves when all items are released, which needs a connection. If `work` throws, this rejects
-   * with its error. After any rejection, the page no longer participates.
+   * with its error. After any rejection, the page no longer participates. An abort error is the
+   * exception: unless the share's `signal` has aborted, it is logged as a warning, and `work` is
+   * called again after 250 ms. Repeated errors double that, up to 30 s.
    *
    * @throws `KeeperError` with `NodeExists` if another session participates with the same `id`, or
    * the error that ended the keeper.
@@ -168,8 +171,14 @@ export class Partition extends Opaque {
    * ends, the work restarts in the next one.
    */
   async #work(item: string, giveAway: AbortSignal, work: Work): Promise<void> {
+    const backoff = new FailureBackoff(this.#context, `the work on "${item}" of "${this.#name}"`)
+    const inSession = (session: RecipeContext) => this.#workInSession(session, item, giveAway, work)
     try {
-      await acrossSessions(this.#context, (session) => this.#workInSession(session, item, giveAway, work), giveAway)
+      while (!giveAway.aborted) {
+        const failure = await acrossSessions(this.#context, inSession, giveAway)
+        if (failure === null) return
+        await backoff.failed(failure.error, giveAway)
+      }
     } catch (error) {
       if (!giveAway.aborted || !hasCode(error, 'Aborted')) throw error
     }
@@ -177,15 +186,27 @@ export class Partition extends Opaque {
 
   /**
    * Like `#work`, in one session. It keeps the lock after `work` has returned, until the item is
-   * reassigned, so that no other page repeats the work.
+   * reassigned, so that no other page repeats the work. Resolves with the error if something other
+   * than the share's signal has aborted `work`.
    */
-  async #workInSession(session: RecipeContext, item: string, giveAway: AbortSignal, work: Work): Promise<void> {
+  async #workInSession(
+    session: RecipeContext,
+    item: string,
+    giveAway: AbortSignal,
+    work: Work,
+  ): Promise<{ readonly error: unknown } | null> {
     // `signal` remains `giveAway` until the lock is acquired.
     let signal = giveAway
     try {
       await using hold = await new Locks(session, this.#locks).acquire(item, { signal: giveAway })
       signal = AbortSignal.any([giveAway, hold.signal])
-      await work({ item, hold, signal })
+      try {
+        await work({ item, hold, signal })
+      } catch (error) {
+        // This must precede the release, which aborts the signal too.
+        if (!signal.aborted && isAbort(error, signal)) return { error }
+        throw error
+      }
       if (!signal.aborted) {
         await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
       }
@@ -193,11 +214,10 @@ export class Partition extends Opaque {
       if (sessionIsOver(error)) throw error
       // Another client has deleted this page's lock request while it was waiting. After this
       // returns, `review` requests the lock again.
-      if (signal === giveAway && hasCode(error, 'NoNode')) return
+      if (signal === giveAway && hasCode(error, 'NoNode')) return null
       // `work` may reject with its signal's abort error, which is not a failure.
-      const isAbort =
-        error === signal.reason || hasCode(error, 'Aborted') || (error as Partial<Error>)?.name === 'AbortError'
-      if (!signal.aborted || !isAbort) throw error
+      if (!signal.aborted || !isAbort(error, signal)) throw error
     }
+    return null
   }
 }
