@@ -28,6 +28,12 @@ export interface LinkEnds<T> extends Further<T> {
   readonly bulk: T
 }
 
+/** Replaces the ends of a link that two workers of one browser open over a BroadcastChannel. */
+export interface BroadcastEnds {
+  /** The link's random id, which names the channel. */
+  readonly token: string
+}
+
 /**
  * The channel binding of a link: data that identifies its underlying connection. Both sides include
  * it in their proof of the secret, so that the proof is valid on no other connection.
@@ -36,7 +42,7 @@ export interface LinkBinding {
   /** True if this side initiated the connection. */
   readonly dialed: boolean
   /**
-   * The DTLS fingerprints of both ends. A link over MessagePorts has a random text instead, which
+   * The DTLS fingerprints of both ends. A link within one browser has a random text instead, which
    * no page of another origin knows.
    */
   readonly mine: string

@@ -175,6 +175,17 @@ export class Dialing {
     return peer === undefined ? null : votes(peer.stands)
   }
 
+  /** Returns a member's latest incarnation, or -1 if it is unknown or gone. */
+  incarnationOf(id: ReplicaId): number {
+    return this.#peers.get(id)?.incarnation ?? -1
+  }
+
+  /** Returns the numbers of the attempts that this member has dialed, and that are not open yet. */
+  pendingDials(id: ReplicaId): number[] {
+    const links = this.#dials(id) ? (this.#peers.get(id)?.links ?? []) : []
+    return links.filter(isPending).map(({ attempt }) => attempt)
+  }
+
   /** Sets the members to which links are needed in addition to those that Zab needs. */
   needAlso(peers: readonly ReplicaId[]): void {
     this.#neededAlso = new Set(peers)

@@ -1,7 +1,7 @@
 // The interfaces of the mesh, which opens and maintains the links (connections) between this member
 // and the others. They are set up by signals: small messages on a publish/subscribe `topic`.
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
-import type { LinkBinding } from '../base/link.ts'
+import type { BroadcastEnds, LinkBinding } from '../base/link.ts'
 import type { Signal } from '../signaling/signal.ts'
 import type { MemberSignaling } from '../signaling/signaling.ts'
 import type { OpenMemberConnection } from './connection.ts'
@@ -33,8 +33,8 @@ export interface LinkedReplica {
    * Receives the data channels of a connection attempt, and starts the handshake. It must take
    * ownership of the channels before it returns its promise, and rejects if it cannot.
    */
-  readonly addLink: (peer: ReplicaId, attempt: number, ends: WorkerEnds) => Promise<void>
-  /** Closes a link over MessagePorts. Required if there is an `exchange`. */
+  readonly addLink: (peer: ReplicaId, attempt: number, ends: WorkerEnds | BroadcastEnds) => Promise<void>
+  /** Closes a link within this browser. Required if there is an `exchange`. */
   readonly dropLink?: ((peer: ReplicaId, attempt: number) => unknown) | undefined
   /**
    * Called after `addLink`, once the certificate fingerprints of both ends are known. If the

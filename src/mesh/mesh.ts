@@ -3,6 +3,7 @@ import { swallow } from '../base/debug.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { attemptKey } from '../base/link.ts'
 import type { Negotiation, Signal, SignalHead } from '../signaling/signal.ts'
+import { BroadcastExchange, type BroadcastOffer } from './broadcast-exchange.ts'
 import {
   CLOSED_BY_PEER,
   type Connection,
@@ -16,7 +17,7 @@ import { Dialing, LATE, type MeshOrder } from './dialing.ts'
 import { Fingerprints } from './fingerprints.ts'
 import type { MemberMessage, MeshListener, MeshOptions } from './mesh-api.ts'
 import type { MemberStatus } from './partners.ts'
-import type { PortOffer, Taken } from './port-exchange.ts'
+import type { PortEnds, PortOffer, Taken } from './port-exchange.ts'
 import { transferChannels, type WorkerEnds } from './transfer-channels.ts'
 
 /** The maximum number of members that are remembered as having no network path. */
@@ -26,9 +27,10 @@ type Dial = Extract<MeshOrder, { readonly kind: 'dial' | 'accept' }>
 
 /**
  * Connects this member to the others, over WebRTC or, within one browser, over MessagePorts, which
- * a SharedWorker (the `exchange`) passes between pages. The state machine `Dialing` decides which
- * links to open, and numbers each *attempt* to open one. This class executes its commands
- * ("orders"). It hands the resulting channels to the replica, which in a page runs in a Web Worker.
+ * a SharedWorker (the `exchange`) passes between pages, or else over a BroadcastChannel. The state
+ * machine `Dialing` decides which links to open, and numbers each *attempt* to open one. This class
+ * executes its commands ("orders"). It hands the resulting channels to the replica, which in a page
+ * runs in a Web Worker.
  *
  * Members find each other and negotiate by signals: small messages on a publish/subscribe topic.
  * Each signal names its sender's incarnation, a number that grows with each restart of the replica.
@@ -40,9 +42,10 @@ export class Mesh {
   readonly #options: MeshOptions
   readonly #listener: MeshListener
   readonly #dialing: Dialing
+  readonly #broadcasts = new BroadcastExchange()
   /** The connections by `attemptKey`. Browsers close one that is not referenced. */
   readonly #links = new Map<string, MemberLink>()
-  /** Members that did not answer an offer of MessagePorts. The next attempt uses the network. */
+  /** Members that did not answer an offer of MessagePorts. The next attempt offers none. */
   readonly #silent = new Set<ReplicaId>()
   /**
    * Connections to departed members, which stay open briefly for their last messages. Oldest first.
@@ -58,15 +61,19 @@ export class Mesh {
     this.#options = options
     this.#listener = listener
     this.#dialing = new Dialing(options.self, options.random)
-    if (options.exchange) options.exchange.onoffer = (offer) => this.#take(offer)
+    if (options.exchange) options.exchange.onoffer = this.#take
   }
 
   async join(): Promise<void> {
-    const { signaling, topic, self, ensemble, exchange } = this.#options
+    const { signaling, topic, self, incarnation, ensemble, exchange } = this.#options
     // Enter the exchange first, because others may offer a link as soon as this member is
     // announced.
     await exchange?.enter(ensemble, self)
     if (!this.#open) return
+    if (exchange) {
+      const listener = { found: this.#foundInBrowser, offered: this.#take }
+      this.#broadcasts.enter(ensemble, { from: self, incarnation }, listener)
+    }
     // `onreach` fires when signals may reach new members, as after a reconnection.
     signaling.onreach = () => this.#carryOut(this.#dialing.reached(this.#options.now()))
     await signaling.join(topic, (signal) => this.#receive(signal), self)
@@ -198,6 +205,7 @@ export class Mesh {
 
   #sayGoodbye(): void {
     this.#options.exchange?.close()
+    this.#broadcasts.close()
     this.#send({ ...this.#head(), kind: 'bye' })
     this.#options.signaling.leave()
   }
@@ -283,20 +291,37 @@ export class Mesh {
     link?.connection?.signal(step)
   }
 
-  /** Opens a connection by offering ports, or over the network. */
+  /** Opens a connection over ports, or else a BroadcastChannel, or else the network. */
   #connect(dial: Dial): void {
     const { peer, attempt } = dial
     const { exchange, incarnation } = this.#options
-    if (dial.kind === 'accept' || dial.isFallback || !exchange || this.#silent.delete(peer))
-      return this.#connectByNetwork(dial)
+    if (dial.kind === 'accept' || dial.isFallback || !exchange) return this.#connectByNetwork(dial)
+    if (this.#silent.delete(peer)) return this.#connectWithoutPorts(dial)
     void exchange.offer(peer, incarnation, attempt).then((taken) => this.#offerEnded(dial, taken))
   }
 
+  #connectWithoutPorts(dial: Dial): void {
+    const token = this.#broadcasts.offer(dial.peer, this.#dialing.incarnationOf(dial.peer), dial.attempt)
+    if (token === null) this.#connectByNetwork(dial)
+    else this.#linkLocally(dial, { token })
+  }
+
+  /**
+   * Gives up the attempts over the network that began before this member was known to be in this
+   * browser. Without a route, they would take 20 s to fail.
+   */
+  readonly #foundInBrowser = (peer: ReplicaId): void => {
+    for (const attempt of this.#dialing.pendingDials(peer)) {
+      const link = this.#links.get(attemptKey(peer, attempt))
+      if (link !== undefined && link.route !== 'local') this.linkClosed(peer, attempt, false)
+    }
+  }
+
   /** Handles a link offered by another page of this browser. Returns whether it was accepted. */
-  #take(offer: PortOffer): boolean {
+  readonly #take = (offer: PortOffer | BroadcastOffer): boolean => {
     if (!this.#open) return false
     for (const order of this.#dialing.stepArrived(offer.from, offer.incarnation, offer.attempt, this.#options.now())) {
-      if (order.kind === 'accept') this.#linkByPorts(order, offer)
+      if (order.kind === 'accept') this.#linkLocally(order, offer)
       else this.#carryOut([order])
     }
     return this.#links.has(attemptKey(offer.from, offer.attempt))
@@ -309,22 +334,25 @@ export class Mesh {
   #offerEnded(dial: Dial, taken: Taken): void {
     const { peer, attempt } = dial
     const isCurrent = this.#open && this.#dialing.current(peer, attempt)
-    if (taken === 'unknown' || (taken === 'silent' && this.#options.openConnection === null)) {
-      if (isCurrent) this.#connectByNetwork(dial)
+    if (taken === 'unknown') {
+      if (isCurrent) this.#connectWithoutPorts(dial)
     } else if (taken === 'silent') {
       this.#silent.add(peer)
       if (isCurrent) this.#dialing.closed(peer, attempt, false, this.#options.now())
-    } else if (isCurrent) this.#linkByPorts(dial, taken)
+    } else if (isCurrent) this.#linkLocally(dial, taken)
     else for (const port of Object.values(taken.ends)) port.close()
   }
 
-  /** Hands the worker its ends of a MessagePort link. Another page's worker has the other ends. */
-  #linkByPorts({ kind, peer, attempt }: Dial, { ends, token }: Pick<PortOffer, 'ends' | 'token'>): void {
+  /** Hands the worker its ports of a link to another page's worker, or else only the token. */
+  #linkLocally(
+    { kind, peer, attempt }: Dial,
+    { ends, token }: { readonly ends?: PortEnds; readonly token: string },
+  ): void {
     const dialed = kind === 'dial'
     const link = this.#add(peer, attempt)
     link.connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
     link.route = 'local'
-    this.#listener.addLink(peer, attempt, ends).catch(swallow())
+    this.#listener.addLink(peer, attempt, ends ?? { token }).catch(swallow())
     // In the handshake, both sides prove that they know the ensemble's secret. The proof covers a
     // name for each end, so that it is valid on this link only. WebRTC links use their certificate
     // fingerprints as names. This link has none, so it uses its random token.

@@ -49,8 +49,8 @@ test('garbage from a peer closes that link and nothing else', async ({ tabs }) =
             random: () => Math.random(),
           },
           {
-            addLink: async (_peer, attempt, { control }) => {
-              const channel = control as RTCDataChannel
+            addLink: async (_peer, attempt, ends) => {
+              const channel = (ends as { control: RTCDataChannel }).control
               const raw = rtcByteChannel(channel)
               const link = await openPeerLink(raw, hello, { linkId: attempt as never })
               link.onclose = (reason) => {
@@ -88,8 +88,13 @@ test('a page whose browser cannot transfer channels relays them', async ({ tabs 
   const pages = await tabs(3)
   const [old] = pages as [Page, Page, Page]
   await old.evaluate(() => {
-    // This browser has no SharedWorkers, either, with which tabs of one browser need no channels.
+    // Neither kind of link within a browser reaches this page, so it needs data channels.
     Object.assign(window, { SharedWorker: undefined })
+    window.BroadcastChannel = class extends BroadcastChannel {
+      constructor(name: string) {
+        super(name.replace('tabkeeper-links:', 'apart:'))
+      }
+    }
     const post = Worker.prototype.postMessage as (this: Worker, message: unknown, transfer: Transferable[]) => void
     Worker.prototype.postMessage = function (message: unknown, transfer?: StructuredSerializeOptions | Transferable[]) {
       const moved = Array.isArray(transfer) ? transfer : []

@@ -65,8 +65,8 @@ export class Intruder {
         random: () => Math.random(),
       },
       {
-        addLink: async (peer, attempt, { control }) => {
-          const channel = control as RTCDataChannel
+        addLink: async (peer, attempt, ends) => {
+          const channel = (ends as { control: RTCDataChannel }).control
           const binding = new Promise<LinkBinding>((bind) => void binds.set(`${peer} ${attempt}`, bind))
           const key = wires.key?.link as Uint8Array
           const end = (reason: string): void => {

@@ -40,8 +40,8 @@ export async function setUpSignaling(
   // Create the exchange first, so that its SharedWorker starts in parallel with the replica's
   // worker.
   const exchange = new PortExchange(() => performance.now())
-  // Prefetch the WebRTC code. Links to other browsers need it, and without SharedWorker so do links
-  // within this browser. If loading fails, each connection attempt retries it.
+  // Prefetch the WebRTC code. Links to other browsers need it. If loading fails, each connection
+  // attempt retries it. COMPAT(0.7): Without SharedWorker, links to its tabs need that code too.
   if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') webRtcChunk().catch(swallow())
   const setup = isLocal(options)
     ? await setUpLocalSignaling(options.ensemble)

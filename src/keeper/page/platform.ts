@@ -42,14 +42,13 @@ export function checkPlatform(
   const missing: string[] = NEEDED[role].filter((name) => Reflect.get(globalThis, name) === undefined)
   if (role === 'member' && globalThis.navigator?.locks === undefined) missing.push('Web Locks (navigator.locks)')
   if (role === 'member' && globalThis.indexedDB && !('databases' in indexedDB)) missing.push('indexedDB.databases')
-  const hasRoute = hasWebRtc() || usesServers({ signaling })
-  if (role === 'member' && !('SharedWorker' in globalThis) && !hasRoute) missing.push('SharedWorker or WebRTC')
   if (!('any' in AbortSignal)) missing.push('AbortSignal.any')
   if (missing.length > 0)
     throw new KeeperError(
       'Unsupported',
       `Tabkeeper runs in a page of a browser that has ${missing.join(', ')}: Chrome or Edge 116, Firefox 126 or Safari 17.4, or later. Safari's Lockdown Mode removes such features: turn it off for this site.${inNode()}`,
     )
+  const hasRoute = hasWebRtc() || usesServers({ signaling })
   if (!hasRoute && (role === 'client' || isOwnSignaling(signaling)))
     throw new KeeperError(
       'Unsupported',

@@ -1,6 +1,14 @@
 import { KeeperError } from '../../base/errors.ts'
 import type { LinkId, ReplicaId } from '../../base/ids.ts'
-import { attemptKey, type LaneEnds, type LinkBinding, type LinkEnds, mapFurther } from '../../base/link.ts'
+import {
+  attemptKey,
+  type BroadcastEnds,
+  type LaneEnds,
+  type LinkBinding,
+  type LinkEnds,
+  mapFurther,
+} from '../../base/link.ts'
+import { broadcastPorts } from '../../transport/broadcast-ports.ts'
 import type { ByteChannel } from '../../transport/byte-channel.ts'
 import { PROOF_BYTES } from '../../transport/link-proof.ts'
 import { openPeerLink, type PeerLinkOptions } from '../../transport/open-peer-link.ts'
@@ -30,14 +38,18 @@ export interface LinkSecrets {
   readonly entropy: (length: number) => Uint8Array
 }
 
+type End = RTCDataChannel | MessagePort | Port
+type Ends<T> = LinkEnds<T> & LaneEnds<RTCDataChannel, MessagePort>
+
 /** This side's ends of one connection. */
-export type LinkChannels = LinkEnds<RTCDataChannel | MessagePort> & LaneEnds<RTCDataChannel, MessagePort>
+export type LinkChannels = Ends<RTCDataChannel | MessagePort> | BroadcastEnds
 
 /** A connection that is in its handshake, or open. */
 interface Attempt {
   readonly peer: ReplicaId
   readonly attempt: number
   readonly control: ByteChannel
+  readonly isBroadcast: boolean
   /** Supplies the binding, for which the proof of the secret waits. */
   bind?: (binding: LinkBinding) => void
   prober?: LinkProber
@@ -90,14 +102,16 @@ export class LinkAcceptor {
    * without a handler are lost. `control` carries protocol messages and `bulk` snapshots. `further`
    * holds the optional channels, for task files and for messaging between pages.
    */
-  add(peer: ReplicaId, attempt: number, { control, bulk, spare, lanes, ...further }: LinkChannels): void {
+  add(peer: ReplicaId, attempt: number, ends: LinkChannels): void {
+    const isBroadcast = 'token' in ends
+    const { control, bulk, spare, lanes, ...further }: Ends<End> = isBroadcast ? broadcastPorts(ends.token) : ends
     let isHandshaking = true
     let endReason: string | null = null
     const closed = (reason: string, refused = false) =>
       this.#post({ kind: 'linkClosed', peer, attempt, refused, reason })
     const channel = byteChannelOf(control)
     const key = attemptKey(peer, attempt)
-    const state: Attempt = { peer, attempt, control: channel }
+    const state: Attempt = { peer, attempt, control: channel, isBroadcast }
     this.#attempts.set(key, state)
     // Monitor the link, so that it is closed if it is silent after this worker has slept.
     const liveness = this.#staleLinks.add(
@@ -171,6 +185,11 @@ export class LinkAcceptor {
     this.#attempts.get(attemptKey(peer, attempt))?.control.close('the page closed it')
   }
 
+  /** Closes the links over BroadcastChannel, whose messages evict a page from the back/forward cache. */
+  dropBroadcasts(): void {
+    for (const { isBroadcast, control } of this.#attempts.values()) if (isBroadcast) control.close('the page was left')
+  }
+
   /** Returns the incarnation of the last link to that replica, or undefined if there was none. */
   incarnationOf(peer: ReplicaId): number | undefined {
     return this.#incarnations.get(peer)
@@ -213,11 +232,11 @@ export class LinkAcceptor {
   }
 }
 
-const byteChannelOf = (end: RTCDataChannel | MessagePort, isTimed = false): ByteChannel =>
+const byteChannelOf = (end: End, isTimed = false): ByteChannel =>
   isChannel(end) ? rtcByteChannel(end) : portByteChannel(end as unknown as Port, isTimed)
 
 // This tests a property, because not every worker has the class RTCDataChannel.
-const isChannel = (end: RTCDataChannel | MessagePort): end is RTCDataChannel => 'readyState' in end
+const isChannel = (end: End): end is RTCDataChannel => 'readyState' in end
 
 /**
  * Wraps a link so that `received` is called for each frame that arrives, and `closed` at the end.

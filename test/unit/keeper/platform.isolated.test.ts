@@ -13,11 +13,11 @@ test('tabs of one browser need no WebRTC', () => {
   expect(() => checkPlatform('member')).not.toThrow()
 })
 
-test('tabs with neither a SharedWorker nor WebRTC are refused: they could not find each other', () => {
+test('tabs of one browser need no SharedWorker either', () => {
   vi.stubGlobal('SharedWorker', undefined)
   // As in a browser that has no such name at all.
   Reflect.deleteProperty(globalThis, 'SharedWorker')
-  expect(() => checkPlatform('member')).toThrow(/SharedWorker or WebRTC/)
+  expect(() => checkPlatform('member')).not.toThrow()
 })
 
 test('with signaling servers, no role needs WebRTC or a SharedWorker', () => {

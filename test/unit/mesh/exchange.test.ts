@@ -1,10 +1,11 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
+import { BroadcastExchange, type BroadcastOffer } from '../../../src/mesh/broadcast-exchange.ts'
 import { Mesh } from '../../../src/mesh/mesh.ts'
 import type { Exchange, PortOffer, Taken } from '../../../src/mesh/port-exchange.ts'
 import type { Signal } from '../../../src/signaling/signal.ts'
 
-const ensemble = 'a'.repeat(32) as EnsembleId
+const ensemble = crypto.randomUUID().replaceAll('-', '') as EnsembleId
 const [small, self] = [1, 2] as [ReplicaId, ReplicaId]
 const head = { ensemble, from: small, incarnation: 1 }
 
@@ -60,6 +61,7 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
       notice: (_, message) => void done.push(message),
     },
   )
+  onTestFinished(() => mesh.close())
   await mesh.join()
   const heard = async (signal: Signal): Promise<void> => {
     hear(signal)
@@ -99,6 +101,52 @@ it('an offer without an answer ends its attempt, because the other side may have
   expect(done).toEqual(['entered', 'offered to 1'])
   clock.now = 1000
   mesh.ticked()
+  expect(done).toEqual(['entered', 'offered to 1', 'dialed'])
+})
+
+/** Enters another page of this browser, and resolves when the mesh has answered it. */
+async function sibling(from: ReplicaId) {
+  const exchange = new BroadcastExchange()
+  onTestFinished(() => exchange.close())
+  const offers: BroadcastOffer[] = []
+  await new Promise((found) =>
+    exchange.enter(ensemble, { from, incarnation: 1 }, { found, offered: (offer) => offers.push(offer) }),
+  )
+  return { exchange, offers }
+}
+
+it.each(['unknown', 'silent'] as const)(
+  'a page of this browser is linked by BroadcastChannel after %s',
+  async (answer) => {
+    const { mesh, clock, done, bindings, heard } = await page(answer)
+    const { offers } = await sibling(small)
+    await heard({ ...head, kind: 'announce' })
+    clock.now = 1000
+    mesh.ticked()
+    expect(done).toEqual(['entered', 'offered to 1', 'link to 1'])
+    await expect.poll(() => offers.map(({ token }) => `${token} dialer`)).toEqual([bindings[0]?.mine])
+  },
+)
+
+it('an offer of a BroadcastChannel is accepted', async () => {
+  const { bindings } = await page()
+  const token = (await sibling(3 as ReplicaId)).exchange.offer(self, 1, 7)
+  await expect.poll(() => bindings).toMatchObject([{ theirs: `${token} dialer` }])
+})
+
+it('an attempt over the network is given up when its member turns out to be in this browser', async () => {
+  const { mesh, clock, done, heard } = await page()
+  await heard({ ...head, kind: 'announce' })
+  await sibling(small)
+  clock.now = 1000
+  mesh.ticked()
+  await expect.poll(() => done).toEqual(['entered', 'offered to 1', 'dialed', 'offered to 1', 'link to 1'])
+})
+
+it('a replica that an older release has taken over is dialed over the network', async () => {
+  const { done, heard } = await page()
+  await sibling(small)
+  await heard({ ...head, incarnation: 2, kind: 'announce' })
   expect(done).toEqual(['entered', 'offered to 1', 'dialed'])
 })
 
