@@ -9,6 +9,7 @@ export { type BatchStatus, useBatch } from './use-batch.ts'
 export { type OpenChannel, type Others, useChannel, useOthers } from './use-channel.ts'
 export { type Children, useChildren } from './use-children.ts'
 export { type JobStatus, type UseJobOptions, useJob } from './use-job.ts'
+export { type Jobs, useJobs } from './use-jobs.ts'
 export {
   type LeadershipOptions,
   type Leading,

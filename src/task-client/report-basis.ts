@@ -15,6 +15,12 @@ export class ReportBasis {
   readonly waiting: Set<string> = new Set()
   /** Aborts when the reading is obsolete. If it has used the index, that is kept until then. */
   readonly inUse: AbortController = new AbortController()
+  /** Makes the watcher read again, for an index that knows itself which changes matter. */
+  readonly onOutdated: () => void
+
+  constructor(onOutdated: () => void) {
+    this.onOutdated = onOutdated
+  }
 }
 
 export interface ReportContext extends QueueContext {

@@ -14,6 +14,8 @@ import { onAwaited } from './wait-for-end.ts'
 import { watchBelow } from './watch-below.ts'
 
 export const NEVER: number = Number.POSITIVE_INFINITY
+/** The shortest time between two lists, in milliseconds. */
+export const LIST_PAUSE = 100
 /** The pause after a change that rarely matters, such as one of another task, in milliseconds. */
 export const LONG_PAUSE = 1000
 /**
@@ -61,7 +63,8 @@ async function* inSession<T>(
   const signal = AbortSignal.any([stop.signal, reading.signal ?? stop.signal])
   const news = new WakeSignal()
   const watched = new Set<string>()
-  let basis = new ReportBasis()
+  const onOutdated = (): void => changed(reading.pause)
+  let basis = new ReportBasis(onOutdated)
   /** The shortest pause that a change since the start of the last reading has asked for. */
   let pause = NEVER
   let failure: { readonly error: unknown } | undefined
@@ -111,7 +114,7 @@ async function* inSession<T>(
     for (;;) {
       pause = NEVER
       basis.inUse.abort()
-      basis = new ReportBasis()
+      basis = new ReportBasis(onOutdated)
       const value = await unlessAborted(reading.read({ ...session, basis }), signal)
       for (const root of basis.roots) watch(root, ({ path }) => (dependsOn(root, path) ? LONG_PAUSE : NEVER))
       const readAt = clock.now()

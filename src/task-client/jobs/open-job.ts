@@ -42,6 +42,7 @@ function unlessGone(error: unknown): false {
 export class JobOpening implements Opening {
   /** Set by `open`. */
   key!: JobKey
+  stored!: Opening['stored']
   decided: Promise<void> | undefined
   replacing: Promise<void> | undefined
   readonly #plan: NewJob
@@ -148,7 +149,7 @@ export class JobOpening implements Opening {
   }
 
   /** Makes this job the call's, and reads another job in the way that its numbering demands. */
-  async #adopt({ context, paths }: WriterParts, { prefix, head }: StoredHead): Promise<void> {
+  async #adopt({ context, paths }: WriterParts, { prefix, head, ctime }: StoredHead): Promise<void> {
     const { id, inputs, single, sharedDigest } = this.#plan
     const hasId = sharedDigest !== undefined
     if (hasId && inputs.sourceJob !== null) {
@@ -156,6 +157,7 @@ export class JobOpening implements Opening {
       inputs.readSourceJob({ keepsIndexes: head.keepsIndexes === true, isOrdered })
     }
     this.key = { job: id, prefix }
+    this.stored = { head, ctime }
   }
 
   async #comparison({ context, paths }: WriterParts): Promise<Comparison> {

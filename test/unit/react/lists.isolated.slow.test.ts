@@ -1,7 +1,7 @@
 import { act } from 'react'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Batch, Keeper, TaskType } from '../../../src/index.ts'
-import { useBatch, useJob, useMembers, useMembership, useTasks, useValues } from '../../../src/react/index.ts'
+import { useBatch, useJob, useJobs, useMembers, useMembership, useTasks, useValues } from '../../../src/react/index.ts'
 import { TestEnsemble } from '../../../src/testing/index.ts'
 import { Stage } from './stage.ts'
 
@@ -62,6 +62,23 @@ test('a thousand entries that are written together show in few renders', async (
   await Promise.all(Array.from({ length: 1000 }, (_, n) => there.create(`/many/n${n}`, `${n}`)))
   await until(() => expect(page.now).toBe(1000))
   expect(page.changes).toBeLessThan(100)
+  await page.unmount()
+})
+
+test('the jobs of a queue show with their meta and progress, and an unchanged one keeps its identity', async () => {
+  const page = await stage.show(here, () => useJobs<{ title: string }>('jobs'))
+  await until(() => expect(page.now).toEqual({ jobs: [], isPending: false, error: null }))
+  const rows = () => page.now.jobs.map(({ job, progress }) => `${job.meta?.title} ${progress.inputs} ${progress.done}`)
+  const queue = there.queue('jobs')
+  const first = await act(() => queue.map('wait', [1], { id: 'a', meta: { title: 'Invoice' } }))
+  await act(() => queue.map('read', [1, 2], { id: 'b', meta: { title: 'Letter' } }))
+  await until(() => expect(rows()).toEqual(['Invoice stored 0', 'Letter stored 0']))
+  const [invoice] = page.now.jobs
+  await act(() => queue.worker({ read: (n) => n }))
+  await until(() => expect(rows()).toEqual(['Invoice stored 0', 'Letter stored 2']))
+  expect(page.now.jobs[0]).toBe(invoice)
+  await act(() => first.delete())
+  await until(() => expect(rows()).toEqual(['Letter stored 2']))
   await page.unmount()
 })
 
