@@ -124,6 +124,32 @@ test('1,000 plain tasks of an ordered group share one transaction, also if all i
   }
 })
 
+test('keyed and plain tasks of an ordered group share transactions, also if all are duplicates', async () => {
+  const list = range(200).map((n) => entry(n, n % 3 === 0 ? { id: `t${n}` } : { id: `t${n}`, dedup: { key: `k${n}` } }))
+  const multi = vi.spyOn(here.tab.client, 'multi')
+  await tabs.until(here.queue.addAll(list))
+  await tabs.until(here.queue.addAll(list))
+  expect(multi).toHaveBeenCalledTimes(2)
+  expect(await runs()).toEqual(range(200))
+})
+
+test('a keyed call can be aborted until its transaction is sent', async () => {
+  await tabs.until(add('first'))
+  const { queue } = here
+  await tabs.until(queue.add('send', 'second', { group: 'g' }))
+  const stop = new AbortController()
+  const terms = { group: 'g', signal: stop.signal }
+  here.tab.deafen(3000)
+  const sent = queue.add('send', 'sent', terms)
+  await tabs.pass(50)
+  const waiting = queue.add('send', 'aborted', { ...terms, dedup: { key: 'a' } }).catch(({ code }) => code)
+  const last = queue.add('send', 'last', { group: 'g', dedup: { key: 'b' } })
+  await tabs.pass(50)
+  stop.abort()
+  expect(await tabs.until(waiting, 500)).toBe('Aborted')
+  expect(await runs(sent, last)).toEqual(['first', 'second', 'sent', 'last'])
+})
+
 test('plain tasks outside ordered groups are still pipelined', async () => {
   const [before, today] = [await costOf(RELEASE_0_6, 'h'), await costOf(TODAY, 'h')]
   expect(today.transactions).toBe(before.transactions)

@@ -170,43 +170,40 @@ test.each([10, 20])('reading many jobs of %i items does not list the queue for e
   expect(ofQueue()).toEqual(items === 10 ? [] : [`getChildren ${paths.tasks}`, `watch ${paths.tasks}`])
 })
 
-test.each(numbers(Number(process.env.SEEDS ?? 4)))(
-  'the list equals what 0.7 reads job by job, seed %i',
-  async (seed) => {
-    await tabs.close()
-    await begin(seed)
-    const pick = <T>(all: readonly T[]): T => all[Math.floor(tabs.draw() * all.length)] as T
-    const old = await tabs.page({}, tabs.browser, RELEASE_0_7)
-    tabs.plain = seed % 2 === 1
-    const reader = await tabs.openLasting()
-    const list = watch(new TaskQueue(reader, 'q'))
-    const read = () => sleep(200).then(() => (tabs.draw() < 0.1 ? Promise.reject(new Error('no text')) : 'text'))
-    await tabs.until(here.queue.worker({ read }, { slots: 8 }))
-    const ids = ['a', 'b', 'c', 'd']
-    for (const _ of numbers(3)) {
-      tabs.lag = () => tabs.draw() * 40
-      for (const _ of numbers(8)) {
-        const id = pick(ids)
-        const job = await find(id)
-        const inputs = numbers(pick([0, 3, 16, 17, 60]))
-        if (job === null) await add(pick([inputs, inputs, stopping(inputs)]), { id }, pick([here, old]))
-        else await tabs.until<unknown>(job[pick(['retry', 'cancel', 'delete'] as const)]())
-        if (tabs.draw() < 0.2) pick([reader.cut, reader.expire])()
-      }
-      await tabs.until(here.queue.drained())
-      // A reader that has missed the end of its session notices it after the session timeout.
-      await tabs.pass(15_000)
-      const expected: Record<string, unknown> = {}
-      for (const id of ids) expected[id] = await tabs.until(old.queue.job(id).then((job) => job?.progress()))
-      const listed = await list.now()
-      expect(Object.fromEntries(listed.map(({ job, progress }) => [job.id, progress]))).toEqual(expected)
-      for (const { job } of listed) {
-        const { prefix } = (job as StoredJob<unknown>).key
-        const plain = await tabs.until(taskIds(reader.client, paths, prefix))
-        expect(await tabs.until(idsOfJob(reader, paths, prefix))).toEqual(expect.arrayContaining(plain))
-        expect(await tabs.until(job.progress())).toEqual(expected[job.id])
-      }
+test.each(numbers(4))('the list equals what 0.7 reads job by job, seed %i', async (seed) => {
+  await tabs.close()
+  await begin(seed)
+  const pick = <T>(all: readonly T[]): T => all[Math.floor(tabs.draw() * all.length)] as T
+  const old = await tabs.page({}, tabs.browser, RELEASE_0_7)
+  tabs.plain = seed % 2 === 1
+  const reader = await tabs.openLasting()
+  const list = watch(new TaskQueue(reader, 'q'))
+  const read = () => sleep(200).then(() => (tabs.draw() < 0.1 ? Promise.reject(new Error('no text')) : 'text'))
+  await tabs.until(here.queue.worker({ read }, { slots: 8 }))
+  const ids = ['a', 'b', 'c', 'd']
+  for (const _ of numbers(3)) {
+    tabs.lag = () => tabs.draw() * 40
+    for (const _ of numbers(8)) {
+      const id = pick(ids)
+      const job = await find(id)
+      const inputs = numbers(pick([0, 3, 16, 17, 60]))
+      if (job === null) await add(pick([inputs, inputs, stopping(inputs)]), { id }, pick([here, old]))
+      else await tabs.until<unknown>(job[pick(['retry', 'cancel', 'delete'] as const)]())
+      if (tabs.draw() < 0.2) pick([reader.cut, reader.expire])()
     }
-    expect(list.lists.flat().filter(({ progress }) => progress.open < 0 || progress.collected !== 0)).toEqual([])
-  },
-)
+    await tabs.until(here.queue.drained())
+    // A reader that has missed the end of its session notices it after the session timeout.
+    await tabs.pass(15_000)
+    const expected: Record<string, unknown> = {}
+    for (const id of ids) expected[id] = await tabs.until(old.queue.job(id).then((job) => job?.progress()))
+    const listed = await list.now()
+    expect(Object.fromEntries(listed.map(({ job, progress }) => [job.id, progress]))).toEqual(expected)
+    for (const { job } of listed) {
+      const { prefix } = (job as StoredJob<unknown>).key
+      const plain = await tabs.until(taskIds(reader.client, paths, prefix))
+      expect(await tabs.until(idsOfJob(reader, paths, prefix))).toEqual(expect.arrayContaining(plain))
+      expect(await tabs.until(job.progress())).toEqual(expected[job.id])
+    }
+  }
+  expect(list.lists.flat().filter(({ progress }) => progress.open < 0 || progress.collected !== 0)).toEqual([])
+})

@@ -1,5 +1,5 @@
 // The place of a job's items among the other tasks of an ordered group.
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
 
@@ -50,6 +50,21 @@ test("an iterator's items take their place as they are read, and it may add task
   }
   const added = map(inputs()).then((job) => job.added)
   expect(await runs(added, add('a'))).toBe('abcde')
+})
+
+const LETTERS = 'abcdefghij'.repeat(20)
+
+test.each([
+  ['a collection', () => [...LETTERS]],
+  ['an iterator', () => [...LETTERS].values()],
+])('the items of %s share transactions', async (_, inputs) => {
+  tabs.lag = () => 50
+  const multi = vi.spyOn(here.tab.client, 'multi')
+  await tabs.until(map(inputs()).then((job) => job.added))
+  // Two of them write the head.
+  expect(multi.mock.calls.length).toBeLessThanOrEqual(5)
+  tabs.lag = () => 0
+  expect(await runs()).toBe(LETTERS)
 })
 
 test('a collection gives up its place when it must wait for readAhead', async () => {

@@ -1,0 +1,81 @@
+// Adds several tasks with their conditions in one transaction, with the outcomes that
+// `submitGuarded` would give them one after the other. No two may have the same id or key.
+import { hasCode } from '../base/errors.ts'
+import type { Op } from '../client/api.ts'
+import { readNodes } from '../recipes/nodes.ts'
+import { settleOutcome } from '../recipes/retry.ts'
+import { needBuckets, readNode } from '../task-model/nodes.ts'
+import type { QueueContext } from '../task-model/queue-context.ts'
+import type { QueuePaths } from '../task-model/queue-paths.ts'
+import { isSameCall } from '../task-model/records/nonce.ts'
+import { encodeRecord, readRecord } from '../task-model/records/task-record.ts'
+import { failedOp, submit } from '../task-model/transitions.ts'
+import { planKey } from './deduplication.ts'
+import { type GuardedTask, taken } from './guarded-submit.ts'
+
+/** The most bytes in a transaction, and what an operation takes besides its path and data. */
+const BYTES_MAX: number = 768 * 1024
+const OP_BYTES = 64
+
+/** One task's part of the transaction. */
+export interface Share {
+  readonly ops: readonly Op[]
+  /** The outcome of its call, if the transaction succeeds. */
+  readonly outcome: { readonly id: string } | { readonly error: unknown }
+  /** The task, unless it is a duplicate. */
+  readonly adds?: GuardedTask
+}
+
+/** Reads the task's id and key. A duplicate that is found here does not fail the transaction. */
+export async function planShare(context: QueueContext, paths: QueuePaths, task: GuardedTask): Promise<Share> {
+  const { id, record, dedup, joinsSameId } = task
+  const check = (one: string): Op => ({ op: 'check', path: paths.record(one), version: -1 })
+  try {
+    const [node, plan] = await Promise.all([
+      readNode(context.client, paths.record(id)),
+      dedup === null ? { ops: [], record } : planKey(context, paths, task, dedup),
+    ])
+    if ('join' in plan) return { ops: [], outcome: { id: plan.join } }
+    const checks = record.after.map(check)
+    if (node === null)
+      return {
+        ops: [...checks, submit(paths, id, encodeRecord(plan.record)), ...plan.ops],
+        outcome: { id },
+        adds: task,
+      }
+    const joins = joinsSameId && readRecord(node.data)?.name === record.name
+    return { ops: [...checks, check(id)], outcome: joins ? { id } : { error: taken(id) } }
+  } catch (error) {
+    return { ops: [], outcome: { error } }
+  }
+}
+
+/** Tries the transaction once. Resolves with false if it was not applied, and never will be. */
+export async function commitShares(
+  { client }: QueueContext,
+  paths: QueuePaths,
+  shares: readonly Share[],
+): Promise<boolean> {
+  const ops = shares.flatMap(({ ops }) => ops)
+  const sizeOf = (op: Op): number => OP_BYTES + op.path.length + ((op as { data?: Uint8Array }).data?.length ?? 0)
+  if (ops.reduce((sum, op) => sum + sizeOf(op), 0) > BYTES_MAX) return false
+  try {
+    needBuckets(
+      client,
+      ops.flatMap(({ op, path }) => (op === 'create' ? path : [])),
+    )
+    if (ops.length > 0) await client.multi(ops)
+    return true
+  } catch (error) {
+    if (hasCode(error, 'ConnectionLoss')) await settleOutcome(client, paths.root)
+    else if (failedOp(error) === null && !hasCode(error, 'QuotaExceeded', 'TooLarge')) throw error
+  }
+  // One task of ours shows that the whole transaction was applied, and only its reply was lost.
+  const added = shares.flatMap(({ adds }) => adds ?? [])
+  const nodes = added.map(({ id }) => paths.record(id))
+  let isApplied = false
+  await readNodes(client, nodes, (at, node) => {
+    isApplied ||= isSameCall(readRecord(node?.data ?? null), (added[at] as GuardedTask).record)
+  })
+  return isApplied
+}
