@@ -1,7 +1,7 @@
 import { createElement } from 'react'
 import { createRoot, type Root } from 'react-dom/client'
 import { type AnyTasks, Keeper, type TaskHandle, type TaskQueue } from '../../src/index.ts'
-import { KeeperProvider, useTask, useTasks } from '../../src/react/index.ts'
+import { KeeperProvider, useJobs, useTask, useTasks } from '../../src/react/index.ts'
 
 type Figures = Record<string, number>
 
@@ -15,12 +15,19 @@ declare global {
       show(): Promise<void>
       /** Unmounts the hooks, and times calls while the page still has its index. */
       call(): Promise<Figures>
+      fillJobs(count: number): Promise<void>
+      /** Times one way to list all jobs with their progress. */
+      listJobs(way: 'watchJobs' | 'progress', count: number): Promise<number>
+      /** Resolves when the page shows all jobs. */
+      showJobs(): Promise<void>
     }
   }
 }
 
 const GROUPS = 100
 const ADDED_TOGETHER = 1000
+const PAGES = Array.from({ length: 10 }, (_, n) => n)
+const JOBS_TOGETHER = 20
 const ROWS = 20
 const CALLS = 200
 const QUERY = { state: ['waiting', 'delayed', 'blocked', 'running', 'failed'], order: 'added', limit: 100 } as const
@@ -63,7 +70,37 @@ function Outbox() {
   return createElement('div', null, tasks.length || 'loading', rows)
 }
 
+function Documents() {
+  const { jobs } = useJobs<string>(queue)
+  return jobs.map(({ job, progress }) => createElement('p', { key: job.id }, `${job.meta}: ${progress.open}`))
+}
+
+async function progressByWatch() {
+  for await (const jobs of queue.watchJobs()) return jobs.map(({ progress }) => progress)
+  return []
+}
+
+const progressByCalls = async () => Promise.all((await queue.jobs()).map((job) => job.progress()))
+
 window.listBench = {
+  async fillJobs(count) {
+    keeper = await Keeper.open({ ensemble: 'list' })
+    queue = keeper.queue('documents')
+    const add = async (n: number) => (await queue.map('read', PAGES, { meta: `document ${n}` })).added
+    for (let from = 0; from < count; from += JOBS_TOGETHER)
+      await Promise.all(Array.from({ length: JOBS_TOGETHER }, (_, n) => add(from + n)))
+  },
+  async listJobs(way, count) {
+    const began = performance.now()
+    const list = await (way === 'watchJobs' ? progressByWatch() : progressByCalls())
+    if (list.length !== count || list.some(({ open }) => open !== PAGES.length)) throw new Error('The list is wrong.')
+    return performance.now() - began
+  },
+  async showJobs() {
+    const element = document.body.appendChild(document.createElement('div'))
+    createRoot(element).render(createElement(KeeperProvider, { keeper }, createElement(Documents)))
+    while (element.childElementCount === 0) await new Promise((next) => setTimeout(next, 50))
+  },
   async fill(count) {
     keeper = await Keeper.open({ ensemble: 'list' })
     queue = keeper.queue('outbox')
