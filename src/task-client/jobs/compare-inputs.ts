@@ -45,8 +45,9 @@ export async function beginsDifferently(comparison: Comparison): Promise<boolean
 export async function compareInputs(comparison: Comparison): Promise<void> {
   const { id, inputs, tracker, ledger, signal } = comparison
   const { head } = tracker
+  const remedy = `use another id, or delete that job first. To start again, await (await queue.job('${id}')).delete()`
   const refusal = (how: string): KeeperError =>
-    new KeeperError('NodeExists', `the job ${id} ${how}: use another id, or delete that job first`, { path: 'inputs' })
+    new KeeperError('NodeExists', `the job ${id} ${how}: ${remedy}`, { path: 'inputs' })
   const differs = (how: string): KeeperError => refusal(`has other inputs (${how})`)
   const oneOf = (first: number, count: number): KeeperError =>
     differs(`${count === 1 ? '' : `one of the ${count} from `}inputs[${first}] differs`)

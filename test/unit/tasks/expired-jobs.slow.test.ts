@@ -63,6 +63,15 @@ async function interrupt(inputs: readonly unknown[] = numbers(40), options: MapO
   return job
 }
 
+test('a refused import says how to start again', async () => {
+  await serve()
+  await interrupt(['header', 'a'])
+  const message = expect.stringContaining("To start again, await (await queue.job('j')).delete()")
+  await expect(map(['header', 'b'])).rejects.toMatchObject({ ...OTHER_INPUTS, message })
+  await tabs.until(here.queue.job('j').then((job) => job?.delete()))
+  expect(await tabs.until((await map(['header', 'b'])).result())).toEqual(['header', 'b'])
+})
+
 test.each([
   ['today', undefined],
   ['0.7', RELEASE_0_7],
