@@ -13,6 +13,7 @@ import { Preparer } from '../tree/prepare.ts'
 import type { PrepareOptions } from '../tree/prepare-op.ts'
 import { encodeLeaderRequest } from '../tree/request.ts'
 import type { State } from '../tree/state.ts'
+import type { Znode } from '../tree/znode.ts'
 import { SessionExpiry } from './expiry.ts'
 import { PreparedChanges } from './prepared-changes.ts'
 
@@ -37,6 +38,7 @@ export class Leader {
   /** The time of the last `touch` or `ticked`. It is used by `applied`, which has no clock. */
   #now: number
   #reapedAt: number
+  #hasTicked = false
 
   /**
    * Every session gets a full timeout from now, because this leader does not know when its client
@@ -94,11 +96,16 @@ export class Leader {
 
   /**
    * Returns the requests that end expired sessions and, every TIMES.reap milliseconds, the requests
-   * of `reap`.
+   * of `reap`. The first call also deletes the empty nodes of locks, groups and elections, because
+   * no leader may ever last that long.
    */
   ticked(now: number, wall: number): Uint8Array<ArrayBuffer>[] {
     this.#now = now
     const requests = this.#expiry.due(now).map((session) => encodeLeaderRequest({ kind: 'endSession', session }))
+    if (!this.#hasTicked) {
+      this.#hasTicked = true
+      for (const request of this.#reapIf((_, path) => RECIPE_NODE.test(path))) requests.push(request)
+    }
     if (now - this.#reapedAt < TIMES.reap) return requests
     this.#reapedAt = now
     return [...requests, ...this.reap(wall)]
@@ -110,17 +117,25 @@ export class Leader {
    * ZooKeeper: ContainerManager.
    */
   reap(wall: number): Uint8Array<ArrayBuffer>[] {
+    return this.#reapIf((node) =>
+      ownerKind(node.owner) === 'ttl' ? wall - node.mtime > ttlOf(node.owner) : node.creates > 0,
+    )
+  }
+
+  #reapIf(isDue: (node: Znode, path: string) => boolean): Uint8Array<ArrayBuffer>[] {
     const requests: Uint8Array<ArrayBuffer>[] = []
     for (const path of this.#state.tree.reapable) {
       const node = this.#state.tree.get(path)
       if (node === undefined || node.numChildren > 0) continue
-      const isDue = ownerKind(node.owner) === 'ttl' ? wall - node.mtime > ttlOf(node.owner) : node.creates > 0
       const { czxid, mzxid } = node
-      if (isDue) requests.push(encodeLeaderRequest({ kind: 'reap', path, czxid, mzxid }))
+      if (isDue(node, path)) requests.push(encodeLeaderRequest({ kind: 'reap', path, czxid, mzxid }))
     }
     return requests
   }
 }
+
+/** Matches the containers of locks, groups and elections, which the recipes create on demand. */
+const RECIPE_NODE = /^\/tk\/(locks|groups|elections)\//
 
 /**
  * True if this txn shows that the session's client is alive. An error txn does too, unless the

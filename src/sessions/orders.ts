@@ -199,7 +199,7 @@ export interface ReplicaServer {
   /**
    * Called regularly while leading. Returns orders with requests that end the expired sessions.
    * Every TIMES.reap milliseconds, it also requests the deletion of container and TTL nodes that
-   * are no longer needed.
+   * are no longer needed. The first call does so for locks, groups and elections.
    */
   ticked(now: number, wall: number): readonly ServerOrder[]
 

@@ -234,6 +234,27 @@ describe('sessions', () => {
     expect(pair.servers[0].status().znodes).toBe(before - 2)
   })
 
+  it('leave no empty locks, groups and elections, although no leader lasts a minute', () => {
+    const pair = new Pair()
+    pair.session(0, 1)
+    const empty = ['/tk/locks/a', '/tk/groups/a', '/tk/elections/a']
+    const containers = [...empty, '/tk/locks/held', '/own']
+    const paths = ['/tk', '/tk/locks', '/tk/groups', '/tk/elections', ...containers, '/tk/locks/held/x']
+    for (const [at, path] of paths.entries())
+      pair.ask(0, 1, [
+        at + 1,
+        containers.includes(path) ? { ...create(path, 4), kind: 'createContainer' } : create(path),
+      ])
+    pair.commit()
+    const [server] = pair.servers
+    const missing = (): string[] => paths.filter((path) => server.nodeAt(path) === null)
+    expect(missing()).toEqual([])
+    server.startLeading(pair.now)
+    pair.carryOut(server.ticked(pair.now, 0))
+    pair.commit()
+    expect(missing()).toEqual(empty)
+  })
+
   it('get a full timeout from a new leader', () => {
     const pair = new Pair()
     pair.session(1, 1)
