@@ -102,8 +102,9 @@ export class GroupCommit {
   }
 }
 
-function bytesOf(ops: readonly Op[]): number {
+/** Returns the approximate size of the operations' data. */
+export function bytesOf(ops: readonly Op[]): number {
   let bytes = 0
-  for (const op of ops) if ('data' in op && op.data instanceof Uint8Array) bytes += op.data.length
+  for (const op of ops) if ('data' in op) bytes += op.data?.length ?? 0
   return bytes
 }

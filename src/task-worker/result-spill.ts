@@ -11,6 +11,10 @@ const JOB_BYTES = 16_000_000
 /** A result up to this size in bytes always stays, because a file would save little. */
 const RESULT_BYTES = 1024
 
+/** True if a signaling server may store the log. A page without a replica cannot tell. */
+export const mayHaveServerLog = ({ files }: ActiveRun['queue']): boolean =>
+  serverLogs.size > 0 || files?.browser === undefined
+
 /** Returns the results of `items` items as a file if the job has too many, and otherwise `sent`. */
 export function spillIfLarge(
   { entry, plan, queue, also }: ActiveRun,
@@ -29,8 +33,7 @@ export function spillIfLarge(
   if (before < JOB_BYTES || length <= items * RESULT_BYTES) return sent
   // A lost file is remedied by another run, which must not commit the handler's operations twice.
   if (also.length > 0 || !plan.valueLimit.spills || queue.files === undefined) return sent
-  // A page without a replica cannot tell whether a server stores the log.
-  if (job.spill === 'always' || (serverLogs.size === 0 && queue.files.browser !== undefined)) return sent.asFile()
+  if (job.spill === 'always' || !mayHaveServerLog(queue)) return sent.asFile()
   warnOnce(
     `the job ${job.key.job} has over 16 MB of results, and every tab stores them: with the option spillResults of map they become files, which a signaling server does not store`,
   )

@@ -88,6 +88,8 @@ export const blobOf = (
  */
 export const isFileKind = (as: string): boolean => as === 'File' || as === 'Blob'
 
+export const hasBlob = ({ members }: EncodedItem): boolean => members.some(({ as }) => isFileKind(as))
+
 /** Returns an upper bound for the bytes that the members take in a record, as separate files. */
 export const metadataBytes = ({ members }: EncodedItem): number =>
   members.reduce((sum, { name = '', type = '', path = '' }) => sum + PART_BYTES + 3 * (name + type + path).length, 0)
@@ -99,10 +101,13 @@ export const RESULTS_METADATA_BYTES: number = 32 * 1024
 /** Ends a batch before its results become too large to be stored together. */
 export class ResultBudget {
   readonly #canPack: boolean
+  #bytesMax: number
   #bytes = 0
   #metadata = 0
 
-  constructor(canPack: boolean) {
+  /** `recordBytes` replaces the usual limit until a result needs a file anyway. */
+  constructor(canPack: boolean, recordBytes: number = RESULTS_BYTES) {
+    this.#bytesMax = recordBytes
     this.#canPack = canPack
   }
 
@@ -110,6 +115,7 @@ export class ResultBudget {
   add(result: EncodedItem): boolean {
     this.#bytes += result.bytes
     if (!this.#canPack) this.#metadata += metadataBytes(result)
-    return this.#bytes < RESULTS_BYTES && this.#metadata < RESULTS_METADATA_BYTES
+    if (hasBlob(result)) this.#bytesMax = RESULTS_BYTES
+    return this.#bytes < this.#bytesMax && this.#metadata < RESULTS_METADATA_BYTES
   }
 }

@@ -1,0 +1,82 @@
+// Keeps the first results of a job's batches in the tree, where a signaling server stores the log.
+// That server stores no files, so a device that is opened alone could not read them otherwise.
+import { swallow } from '../base/debug.ts'
+import type { Op } from '../client/api.ts'
+import { readNodes } from '../recipes/nodes.ts'
+import { resultsInRecord } from '../task-client/jobs/batch-values.ts'
+import { taskIds } from '../task-model/job-nodes.ts'
+import { type ItemRange, idOfRange, parseRange } from '../task-model/records/job-records.ts'
+import { readRecord } from '../task-model/records/task-record.ts'
+import { type EncodedItem, hasBlob } from '../task-model/values/item.ts'
+import type { OutgoingValue } from '../task-model/values/outgoing.ts'
+import type { ActiveRun } from './completion.ts'
+import { bytesOf } from './group-commit.ts'
+import type { CachedJob } from './job-cache.ts'
+import { mayHaveServerLog } from './result-spill.ts'
+
+/** A batch stays in the tree if the batches before it have fewer bytes of results than this. */
+const FIRST_BYTES = 1_000_000
+/** Such a batch ends at this size. Its results then fit into a record, at 3 bytes a character. */
+export const FIRST_BATCH_BYTES: number = 128 * 1024
+/** The most bytes for the results and the other operations of their transaction. */
+const TRANSACTION_BYTES: number = 768 * 1024
+const READ_TOGETHER = 32
+
+const ofJobs = new WeakMap<CachedJob, FirstResults>()
+
+export class FirstResults {
+  /** The batches that are known to be done, by id. */
+  readonly #done = new Map<string, { readonly first: number; readonly bytes: number }>()
+  /** No batch from this index on stays in the tree. */
+  #end = Number.POSITIVE_INFINITY
+
+  /** Returns null if this batch is known not to have first results. */
+  static of({ plan, queue }: ActiveRun, range: ItemRange): FirstResults | null {
+    const job = plan.jobs.get(range)
+    if (job === undefined || job.spill === 'always' || !mayHaveServerLog(queue)) return null
+    const known = ofJobs.get(job) ?? new FirstResults()
+    ofJobs.set(job, known)
+    return range.first < known.#end ? known : null
+  }
+
+  /** Resolves with the results as a value without files, or with null if they need a file. */
+  async keep(
+    run: ActiveRun,
+    range: ItemRange,
+    results: readonly EncodedItem[],
+    ops: readonly Op[],
+  ): Promise<OutgoingValue | null> {
+    if (results.some(hasBlob)) return null
+    const { first } = range
+    this.#done.set(idOfRange(range), { first, bytes: results.reduce((sum, { bytes }) => sum + bytes, 0) })
+    // A failed read only leaves more results in the tree.
+    await this.#readEarlier(run, range).catch(swallow())
+    if (this.#hasSpaceAt(first)) return resultsInRecord(results, TRANSACTION_BYTES - bytesOf(ops))
+    this.#end = Math.min(this.#end, first)
+    return null
+  }
+
+  #hasSpaceAt(index: number): boolean {
+    let before = 0
+    for (const { first, bytes } of this.#done.values()) if (first < index) before += bytes
+    return before < FIRST_BYTES
+  }
+
+  /** Reads the earlier batches, which other workers or an earlier page may have done. */
+  async #readEarlier({ queue: { client }, paths }: ActiveRun, { prefix, first }: ItemRange): Promise<void> {
+    const unknown = (await taskIds(client, paths, prefix))
+      .flatMap((id) => (this.#done.has(id) ? [] : (parseRange(id) ?? [])))
+      .filter((range) => range.count > 1 && range.first < first)
+      .sort((a, b) => a.first - b.first)
+    while (unknown.length > 0 && this.#hasSpaceAt(first)) {
+      const ranges = unknown.splice(0, READ_TOGETHER)
+      const nodes = ranges.map((range) => paths.record(idOfRange(range)))
+      await readNodes(client, nodes, (at, node) => {
+        const range = ranges[at] as ItemRange
+        const record = readRecord(node?.data ?? null)
+        if (record?.state === 'done')
+          this.#done.set(idOfRange(range), { first: range.first, bytes: record.value.bytes.length })
+      })
+    }
+  }
+}

@@ -1,0 +1,80 @@
+// Where a signaling server stores the log, the first megabyte of batched results needs no file.
+
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { serverLogs } from '../../../src/base/server-logs.ts'
+import { JobTracker } from '../../../src/task-client/jobs/job-tracker.ts'
+import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
+import { readHead } from '../../../src/task-model/job-nodes.ts'
+import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
+import { RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
+import { type FilePage, photo } from './file-queue-tabs.ts'
+
+let tabs: ExecutorTabs
+let here: FilePage
+beforeEach(async () => {
+  tabs = new ExecutorTabs()
+  here = await tabs.page()
+  await tabs.dispatch()
+  serverLogs.add({})
+})
+afterEach(async () => {
+  serverLogs.clear()
+  await tabs.close()
+})
+
+const text = (n: number): string => String(n).padEnd(2000)
+const resultsOf = (size: number, options: MapOptions = {}): Promise<unknown[]> =>
+  tabs.until(here.queue.map('work', numbers(size), { id: 'j', ...options }).then((job) => job.result()))
+
+/** Resolves with the index of the first item whose result is in a file. */
+async function firstInFile(): Promise<number> {
+  const paths = new QueuePaths('q')
+  const { prefix } = (await tabs.until(readHead(here.tab.client, paths, 'j'))) ?? expect.unreachable()
+  const { tasks } = await tabs.until(new JobTracker(here.tab, paths, { job: 'j', prefix }).read())
+  return Math.min(...[...tasks.values()].flatMap(({ files, range }) => (files.length > 0 ? range.first : [])))
+}
+
+test.each([
+  ['texts', text],
+  ['typed arrays', (n: number) => new Float32Array(384).fill(n)],
+  ['values that JSON lacks', (n: number) => (n % 9 === 0 ? undefined : new Set([text(n)]))],
+])('300 %s stay in the tree, and older releases read them', async (_, work) => {
+  await tabs.work('page', () => ({ work }), { slots: 4 })
+  await resultsOf(300)
+  expect(tabs.held).toBe(0)
+  for (const release of [undefined, RELEASE_0_6, RELEASE_0_7]) {
+    const job = await tabs.until((await tabs.page({}, tabs.browser, release)).queue.job('j'))
+    expect(await tabs.until(job?.result() ?? Promise.reject())).toEqual(numbers(300).map<unknown>(work))
+  }
+})
+
+test.each(PLACES)('in a %s, a batch ends before its results outgrow a record', async (place) => {
+  const resultOf = (n: number): string => String(n).padEnd(n < 600 ? 0 : 20_000)
+  const work = vi.fn(resultOf)
+  await tabs.work(place, () => ({ work }))
+  expect(await resultsOf(750)).toEqual(numbers(750).map(resultOf))
+  expect(work).toHaveBeenCalledTimes(750)
+  expect(await firstInFile()).toBeGreaterThanOrEqual(650)
+  expect(tabs.server.server.status().dataBytes).toBeLessThan(2e6)
+})
+
+test('several workers share the megabyte', async () => {
+  for (const _ of numbers(3)) await tabs.work('page', () => ({ work: text }))
+  await resultsOf(2000)
+  expect(await firstInFile()).toBeGreaterThanOrEqual(500)
+  expect(tabs.server.server.status().dataBytes).toBeLessThan(2e6)
+})
+
+test.each(['without a server log', 'with spillResults'])('large batches become files %s', async (how) => {
+  if (how === 'without a server log') serverLogs.clear()
+  await tabs.work('page', () => ({ work: text }))
+  await resultsOf(300, how === 'with spillResults' ? { spillResults: true } : {})
+  expect(await firstInFile()).toBeLessThan(150)
+})
+
+test('the Blobs of a batch still share one file', async () => {
+  await tabs.work('page', () => ({ work: () => photo('x'.repeat(150_000)) }))
+  await resultsOf(100)
+  expect(tabs.held).toBeLessThan(40)
+})
