@@ -69,6 +69,10 @@ export class Dependencies {
     return this.#users.get(id) ?? []
   }
 
+  countUsers(id: string): number {
+    return this.#users.get(id)?.size ?? 0
+  }
+
   isUsed(id: string): boolean {
     return this.#users.has(id)
   }

@@ -19,6 +19,7 @@ import { AbsentFiles } from './absent-files.ts'
 import { assignToFree, prefetch } from './assignment.ts'
 import { Deadlines, type Ending } from './deadlines.ts'
 import { Forecast, type ForecastRun } from './forecast.ts'
+import type { JobOrder } from './job-retention.ts'
 import { LeaseIndex } from './lease-index.ts'
 import { type MissingAt, missingFiles } from './missing-files.ts'
 import type { RateBook } from './rate-book.ts'
@@ -52,6 +53,8 @@ export interface Orders {
   readonly emptyMailboxes: readonly string[]
   /** Ended tasks to delete, because they exceed the queue's retention limits. */
   readonly collects: readonly TaskFacts[]
+  /** What retention does with the heads of jobs. */
+  readonly jobs: readonly JobOrder[]
   /** Tasks and attempts that the dispatcher ends itself. */
   readonly endings: readonly Ending[]
   /** Ids of the schedules that are due. */
@@ -419,7 +422,7 @@ export class DispatcherState {
       revokes: this.#leases.takeOrphans(),
       stops: this.#leases.takeStops(),
       emptyMailboxes: this.#leases.takeEmpty(),
-      collects: this.#tasksToDelete(),
+      ...this.#tasksToDelete(),
       endings: this.#endings(),
       dueSchedules: hasRoom ? this.#schedules.take(this.#now) : [],
       stranded: this.#tasks.ready.stranded.splice(0),
@@ -439,10 +442,10 @@ export class DispatcherState {
    * Returns the ended tasks to delete. Tasks with a lease are kept: a new task with the same id
    * would count its attempts from 0 again, and the old run could complete it.
    */
-  #tasksToDelete(): readonly TaskFacts[] {
+  #tasksToDelete(): Pick<Orders, 'collects' | 'jobs'> {
     const { keep = this.#keep, keepFailed = KEEP_DEFAULT, keepFor = Number.POSITIVE_INFINITY } = this.#config
     // Delete in batches, so that adding one task does not cost another transaction to delete one.
-    if (this.#now < this.#collectAt && !this.#hasMoreToDelete) return []
+    if (this.#now < this.#collectAt && !this.#hasMoreToDelete) return { collects: [], jobs: [] }
     this.#collectAt = this.#now + COLLECT_EVERY
     // Tasks that ended before the time `old` are deleted regardless of `keep`. Tasks that ended
     // after the time `before` always stay. Tasks that ended after the time `recent` stay in
@@ -457,7 +460,7 @@ export class DispatcherState {
       others: { ...all, keep: keep ?? KEEP_DEFAULT, recent },
     }
     const taken = this.#tasks.takeEnded(retention, COLLECT_MAX, (id) => this.#leases.ofTask(id) !== null)
-    this.#hasMoreToDelete = taken.length === COLLECT_MAX
+    this.#hasMoreToDelete = taken.collects.length + taken.jobs.length === COLLECT_MAX
     return taken
   }
 

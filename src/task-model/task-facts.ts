@@ -6,7 +6,7 @@ import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
 import { type Replacement, requiredLabels } from './records/capabilities.ts'
 import { lackedSpace } from './records/file-wait.ts'
-import { entryOf, isJobPart, JOB_OPEN, mayHaveLedger, retentionOfHead } from './records/job-records.ts'
+import { entryOf, isJobPart, JOB_OPEN, type JobState, mayHaveLedger, retentionOfHead } from './records/job-records.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
 import { filesOf } from './values/file-part.ts'
@@ -37,6 +37,10 @@ export interface TaskFacts {
   readonly files?: readonly { readonly id: string; readonly size: number }[] | undefined
   /** The id of the job to which the item or batch belongs. */
   readonly job?: string | undefined
+  /** For a job's head, items and batches, the prefix of the ids of the job's tasks. */
+  readonly prefix?: string | undefined
+  /** Set for a job's head. */
+  readonly head?: HeadFacts | undefined
   /** True if its last worker had no space for its files. */
   readonly lackedSpace?: boolean
   /** The ids of the tasks that it is still waiting for: see `awaited`. */
@@ -80,6 +84,23 @@ export interface TaskFacts {
   readonly ctime: number
   readonly mtime: number
 }
+
+/** What retention needs of a JobState. */
+interface HeadFacts {
+  readonly total: number | null
+  readonly keepFor: number
+  readonly isCancelled: boolean
+  readonly overIterator: boolean
+  readonly isReplaceable: boolean
+}
+
+const headFacts = (record: TaskRecord, state: JobState): HeadFacts => ({
+  total: state.total,
+  keepFor: state.keepFor ?? record.retention,
+  isCancelled: state.cancelled !== undefined,
+  overIterator: state.overIterator === true,
+  isReplaceable: state.isReplaceable === true,
+})
 
 type RecordStat = Pick<Stat, 'version' | 'czxid' | 'mzxid' | 'ctime' | 'mtime' | 'dataLength'>
 
@@ -135,6 +156,8 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     affinity: record.affinity,
     files: files.length > 0 ? files.map(({ id, size }) => ({ id, size })) : undefined,
     job: isJobPart(entry) ? entry.range.job : undefined,
+    prefix: isJobPart(entry) ? entry.range.prefix : entry.kind === 'head' ? entry.prefix : undefined,
+    head: entry.kind === 'head' ? headFacts(record, entry.state) : undefined,
     lackedSpace: lackedSpace(record),
     after: awaited(record),
     uses: record.state === 'wait' ? record.after : [],

@@ -112,7 +112,7 @@ export interface QueueConfig {
   readonly keepFailed?: number
   /**
    * The maximum time for which an ended task is kept, in milliseconds. Every task is kept for at
-   * least ten seconds.
+   * least ten seconds, and a job for its own `keepFor`.
    *
    * @defaultValue no limit
    */

@@ -1,0 +1,196 @@
+// The rules by which retention keeps and deletes a job as a whole.
+
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
+import type { TaskContext } from '../../../src/task-model/task-types.ts'
+import { RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { AgeingTabs, DAY, Gate } from './ageing-tabs.ts'
+import { numbers } from './executor-tabs.ts'
+import { type FilePage, photo } from './file-queue-tabs.ts'
+
+let tabs: AgeingTabs
+let here: FilePage
+let gate: Gate
+
+async function run(input: unknown): Promise<unknown> {
+  if (input === 'bad') throw new Error('bad input')
+  if (input === 'slow' || input instanceof File) await gate.promise
+  return input === 'file' ? photo() : input
+}
+
+async function map(inputs: Iterable<unknown>, options: MapOptions = {}, { queue } = here) {
+  const job = await tabs.until(queue.map('run', inputs, { id: 'j', retry: { max: 0 }, ...options }))
+  await tabs.pass(1000)
+  return job
+}
+
+async function openGate(): Promise<void> {
+  gate.resolve()
+  await tabs.pass(1000)
+}
+
+/** Resolves with whether the job exists, and with the number of its parts. */
+const stored = async (): Promise<[boolean, number]> => [
+  (await tabs.until(here.queue.job('j'))) !== null,
+  (await tabs.partsOf(here, 'j')).length,
+]
+
+describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
+  beforeEach(async () => {
+    tabs = new AgeingTabs()
+    tabs.isInLeadersProcess = place === 'the leader'
+    gate = new Gate()
+    here = await tabs.page()
+    await tabs.until(here.queue.configure({ keep: 0 }))
+    await tabs.until(here.queue.worker({ run }, { slots: 4 }))
+    await tabs.visitAfter(0)
+  })
+  afterEach(async () => {
+    await tabs.close()
+    expect(tabs.problems).toEqual([])
+  })
+
+  test('a job stays while an item is open, and for keepFor after that, and then its id is free', async () => {
+    await map([1, 'file', 'slow'], { shared: photo() })
+    await tabs.visitAfter(100)
+    await openGate()
+    await tabs.visitAfter(6.9)
+    expect([await stored(), await tabs.countFiles(here)]).toEqual([[true, 3], 2])
+    await tabs.visitAfter(0.1)
+    expect([await stored(), await tabs.countFiles(here)]).toEqual([[false, 0], 0])
+    expect(await tabs.until((await map([7])).result())).toEqual([7])
+  })
+
+  test('a job stays until the limits reach its head or a result, but not only a failure', async () => {
+    await tabs.until(here.queue.configure({ keep: 3, keepFailed: 0 }))
+    await map([1, 2, 'bad'])
+    await tabs.visitAfter(400)
+    expect(await stored()).toEqual([true, 3])
+    await tabs.until(here.queue.add('run', 1))
+    await tabs.settle()
+    expect(await stored()).toEqual([false, 0])
+  })
+
+  test('raising keep saves a job that had exceeded it', async () => {
+    await map([1, 2, 'bad'])
+    await tabs.visitAfter(8)
+    await tabs.until(here.queue.configure({ keep: 100, keepFailed: 0 }))
+    await tabs.settle()
+    expect(await stored()).toEqual([true, 3])
+  })
+
+  test.each([
+    ['today', 'a collection', 3],
+    ['today', 'an iterator', 1],
+    ['0.7', 'a collection', 3],
+    ['0.7', 'an iterator', 1],
+  ])('while a page of %s is adding %s, %i of three old items stay', async (release, kind, left) => {
+    const page = release === '0.7' ? await tabs.page({}, tabs.browser, RELEASE_0_7) : here
+    const inputs = [1, 2, 'slow', 4]
+    await map(kind === 'a collection' ? inputs : inputs.values(), { readAhead: 1 }, page)
+    await tabs.visitAfter(8)
+    expect(await stored()).toEqual([true, left])
+  })
+
+  test('an interrupted job over a collection keeps its results for its 30 days', async () => {
+    await map([1, 2, () => 'cannot be sent'])
+    await tabs.visitAfter(29)
+    expect(await stored()).toEqual([true, 2])
+    await tabs.visitAfter(1)
+    expect(await stored()).toEqual([false, 0])
+  })
+
+  test('a job with a short keepFor loses old items only while it runs', async () => {
+    await map([1, 2, 'slow'], { keepFor: DAY })
+    await tabs.visitAfter(2)
+    await openGate()
+    await tabs.visitAfter(0.9)
+    expect(await stored()).toEqual([true, 1])
+    await tabs.visitAfter(0.1)
+    expect(await stored()).toEqual([false, 0])
+  })
+
+  test('a dependent task gets all results, however short keepFor is', async () => {
+    const job = await map([1, 2, 'slow'], { keepFor: 0 })
+    const task = await tabs.until(here.queue.add('join', 0, { after: [job] }))
+    await tabs.visitAfter(1)
+    await openGate()
+    await tabs.visitAfter(100)
+    await tabs.until(here.queue.worker({ join: (_, { after }: TaskContext) => after() }))
+    expect(await tabs.until(task.result())).toEqual([[1, 2, 'slow']])
+    await tabs.settle()
+    expect(await stored()).toEqual([false, 0])
+  })
+
+  test('a task that depends on one item keeps the job', async () => {
+    await map([1, 2])
+    await tabs.until(here.queue.add('other', 0, { after: (await tabs.partsOf(here, 'j')).slice(1) }))
+    await tabs.visitAfter(100)
+    expect(await stored()).toEqual([true, 2])
+  })
+
+  test.each([
+    ['is within keepFailed', {}],
+    ['stops a group', { keepFailed: 0, eachGroup: { ordered: true, stopOnFailure: true } }],
+  ])('a job stays while an item %s', async (_, config) => {
+    await tabs.until(here.queue.configure({ keep: 0, ...config }))
+    await map([1, 2, 'bad'], { group: 'g' })
+    await tabs.visitAfter(100)
+    expect(await stored()).toEqual([true, 3])
+    await tabs.until(here.queue.configure({ keep: 0, keepFailed: 0, eachGroup: {} }))
+    await tabs.settle()
+    expect(await stored()).toEqual([false, 0])
+  })
+
+  test('a recurring job starts again although a failed item has kept it', async () => {
+    await map(['file', 'bad'], { keepFor: DAY, shared: photo() })
+    await tabs.visitAfter(0.9)
+    await expect(map([7], { shared: photo() })).rejects.toMatchObject({ code: 'NodeExists' })
+    await tabs.visitAfter(0.1)
+    expect(await stored()).toEqual([true, 2])
+    expect(await tabs.until((await map([7], { keepFor: DAY })).result())).toEqual([7])
+    await tabs.visitAfter(1)
+    expect([await stored(), await tabs.countFiles(here)]).toEqual([[false, 1], 0])
+  })
+
+  test('a cancelled job in a quiet queue frees its input files, and keeps its results', async () => {
+    await tabs.until(here.queue.configure({ keep: undefined }))
+    await tabs.until((await map([1, photo()])).cancel())
+    await openGate()
+    await tabs.visitAfter(8)
+    expect([await stored(), await tabs.countFiles(here)]).toEqual([[true, 1], 0])
+  })
+
+  test('a loop that began just before the deletion gets its files', async () => {
+    await tabs.until(here.queue.configure({ keep: 100 }))
+    const job = await map(Array(16).fill('file'))
+    await tabs.visitAfter(8)
+    const results = job.results()
+    await tabs.until(Promise.all([results.next(), here.queue.configure({ keep: 0 })]))
+    await tabs.settle()
+    await tabs.countFiles(here)
+    for (const _ of numbers(15)) expect((await tabs.until(results.next())).value?.value).toBeInstanceOf(File)
+  })
+
+  test('a job goes when the disk takes nothing but deletions', async () => {
+    await map(numbers(5), { keepFor: 0 })
+    tabs.server.server.limitWrites(
+      (_, growth) => growth() === 'deleting',
+      () => true,
+    )
+    await tabs.settle()
+    expect(await stored()).toEqual([false, 0])
+  })
+
+  test.each([
+    ['its head', {}, false],
+    ['results', { readAhead: 1 }, true],
+  ])('a job of which 0.7 has deleted %s goes, though the rest is within the limits', async (_, options, hasHead) => {
+    await tabs.until(here.queue.configure({ keep: 3 }))
+    await map(Array(6).fill('file'), options)
+    await tabs.visitAfter(8, RELEASE_0_7)
+    expect(await stored()).toEqual([hasHead, hasHead ? 2 : 3])
+    await tabs.visitAfter(0)
+    expect([await stored(), await tabs.countFiles(here)]).toEqual([[false, 0], 0])
+  })
+})
