@@ -78,3 +78,8 @@ test('the Blobs of a batch still share one file', async () => {
   await resultsOf(100)
   expect(tabs.held).toBeLessThan(40)
 })
+
+test('a second copy of the library, as in the bundle for Node, knows of the same server logs', async () => {
+  vi.resetModules()
+  expect((await import('../../../src/base/server-logs.ts')).serverLogs).toBe(serverLogs)
+})
