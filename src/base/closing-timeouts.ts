@@ -25,6 +25,11 @@ export const PAGEHIDE_HOLD_MS = 100
  */
 export const SUSPEND_HOLD_MS: number = PAGEHIDE_HOLD_MS / 2
 /**
+ * How long a page blocks in `freeze` before it terminates its worker, so that the worker can store
+ * or forward the page's last writes. Those return its running tasks. Nobody sees such a page.
+ */
+export const FREEZE_HOLD_MS: number = 2 * PAGEHIDE_HOLD_MS
+/**
  * How long other tabs wait for a page's goodbye, once the release of its session's Web Lock shows
  * that the page is gone. A goodbye returns the page's tasks to their queues. If none arrives in
  * this time, another tab ends the session as after a crash.

@@ -92,6 +92,7 @@ export class Client implements ZnodeClient {
       random,
       timeout: sessionTimeout,
       keptByHost: options.keptByHost ?? false,
+      isAlive: options.isSessionAlive,
       resume: options.session,
       previous: previous === undefined ? previous : previous.#session,
       prove: (id, password) => Promise.all([...this.#keys].map((pair) => this.#prove(pair, id, password))),

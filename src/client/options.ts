@@ -38,6 +38,11 @@ export interface ClientOptions {
    * replica dies.
    */
   readonly keptByHost?: boolean
+  /**
+   * Called before a session without a connection is given up. If it resolves with true, the client
+   * waits for one more timeout: its thread was blocked, and its replica has kept the session alive.
+   */
+  readonly isSessionAlive?: (() => Promise<boolean>) | undefined
   /** Use ZooKeeper's protocol without Tabkeeper's extensions, as ZooKeeper's own clients do. */
   readonly plain?: boolean
   /** Take over this session from a client that is gone, without its watches and credentials. */

@@ -24,6 +24,8 @@ export interface SessionTerms {
   readonly timeout: number
   /** True if the replica keeps the session alive itself, so that the client sends no pings. */
   readonly keptByHost: boolean
+  /** See `ClientOptions.isSessionAlive`. */
+  readonly isAlive: (() => Promise<boolean>) | undefined
   /** The session of another client, to take over. */
   readonly resume: { readonly id: SessionId; readonly password: Uint8Array } | undefined
   /**
@@ -454,16 +456,25 @@ export class Session {
     this.#waiting = [...repeatable, ...this.#waiting]
     if (this.#state === 'connected') {
       this.#state = 'suspended'
-      const deadline = this.#terms.clock.now() + this.#timeout
-      this.#deadline = deadline
-      this.#cancelDeadline = this.#terms.clock.after(this.#timeout, () => {
-        this.#overSince = deadline
-        this.finish('SessionExpired', 'no connection for a whole session timeout')
-      })
+      this.#setDeadline(this.#terms.isAlive)
       this.#report(reason)
       this.readOffline()
     }
     this.#retry()
+  }
+
+  /** Ends the session after its timeout, unless `isAlive` then grants it one more. */
+  #setDeadline(isAlive?: SessionTerms['isAlive']): void {
+    const deadline = this.#terms.clock.now() + this.#timeout
+    this.#deadline = deadline
+    const expire = async (): Promise<void> => {
+      const wasKept = isAlive !== undefined && (await isAlive())
+      if (this.#deadline !== deadline) return
+      if (wasKept) return this.#setDeadline()
+      this.#overSince = deadline
+      this.finish('SessionExpired', 'no connection for a whole session timeout')
+    }
+    this.#cancelDeadline = this.#terms.clock.after(this.#timeout, () => void expire())
   }
 
   #retry(): void {

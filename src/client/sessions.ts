@@ -4,6 +4,7 @@ import { checkObject } from './arguments.ts'
 import { CHECK_NAMES, signalOf } from './call-options.ts'
 import { Client, type ClientOptions } from './client.ts'
 import { type Connector, SessionEndedError } from './frame-pipe.ts'
+import { HoldDeadline, type SessionHost } from './hold-deadline.ts'
 import { KEY_AUTH } from './key-auth.ts'
 import { microtask } from './microtask.ts'
 import { type AskOffline, offlineReadsFrom } from './offline-reads.ts'
@@ -12,6 +13,8 @@ import { StateListeners, uncaught } from './state-listeners.ts'
 interface SessionsOptions extends Omit<ClientOptions, 'offlineReads'> {
   /** Answers reads while there is no connection. See `ClientOptions.offlineReads`. */
   readonly askOffline?: AskOffline
+  /** The client's own replica. Without it, a default hold ends with its connection. */
+  readonly host?: SessionHost | undefined
 }
 
 /** The names of the client's methods that `calls` may retry in the next session. */
@@ -150,12 +153,15 @@ export class Sessions {
   /** Creates the client for one session. */
   #begin(options: SessionsOptions): Client {
     const offlineReads = options.askOffline && offlineReadsFrom(options.askOffline)
+    const { host, clock } = options
     const client = Client.connect(this.#connector, {
       ...options,
       keyAuth: KEY_AUTH,
       checkNames: CHECK_NAMES,
       offlineReads,
+      isSessionAlive: host?.isSessionAlive?.bind(host),
     })
+    if (host !== undefined) host.deadline = new HoldDeadline(client, host, clock)
     client.onState((change) => this.#changed(client, change))
     return client
   }

@@ -8,6 +8,7 @@ import { loadAhead, whenOnline } from './load-ahead.ts'
 import { loadRest } from './load-rest.ts'
 import { type CheckedOptions, FEATURES } from './options.ts'
 import { keepStorage } from './tab/persistence.ts'
+import { keepWorkerScript } from './worker-file.ts'
 
 /** The longest wait for an idle moment after a keeper has opened, in milliseconds. */
 const IDLE_MAX = 1000
@@ -24,6 +25,8 @@ export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: st
   if (device !== undefined) backgroundChunk().then(({ keepName }) => keepName(device, keeper), swallow())
   if (options.host !== undefined) return
   if (options.preload === undefined) loadAllAhead(options)
+  // Every page that is frozen needs a new worker afterwards, and may be offline by then.
+  else whenOnline(() => keepWorkerScript().catch(swallow()))
   if (persist !== false && role !== 'client' && server === undefined) void keepStorage(persist === true)
   endWhenForgotten(keeper, options, (why) => {
     keeper.dispatchEvent(keeperEvent('notice', why))

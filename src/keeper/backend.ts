@@ -3,6 +3,7 @@ import type { EnsembleId, ReplicaId, SessionId } from '../base/ids.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
 import type { Connector } from '../client/frame-pipe.ts'
+import type { SessionHost } from '../client/hold-deadline.ts'
 import type { AskOffline } from '../client/offline-reads.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { Port } from '../transport/port-byte-channel.ts'
@@ -29,6 +30,8 @@ export interface Backend {
    * True if the serving replica keeps the session alive, so that the client need not send pings.
    */
   readonly keptByHost: boolean
+  /** Keeps and confirms the session. Absent unless the keeper has its own replica. */
+  readonly sessionHost?: SessionHost
   readonly connect: Connector
   /** Answers reads from this page's own tree while there is no connection. */
   readonly askOffline?: AskOffline

@@ -14,8 +14,9 @@ export const workerFile: {
 } = { isInUse: false, fromCopy: null }
 
 /**
- * Keeps a copy of the worker's file, usually from the HTTP cache. The worker restarts after the
- * back/forward cache, closed storage or a new secret, and a deployment may have removed the file.
+ * Keeps a copy of the worker's file, usually from the HTTP cache. The worker restarts after a
+ * freeze, the back/forward cache, closed storage or a new secret. By then the page may be offline,
+ * or a deployment may have removed the file.
  */
 export async function keepWorkerScript(): Promise<void> {
   if (!workerFile.isInUse || workerFile.fromCopy !== null) return

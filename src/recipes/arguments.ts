@@ -36,12 +36,8 @@ export function checkWhole(value: number, argument: string, min: number, max: nu
   throw refuse(argument, `must be a whole number${bounds}`)
 }
 
-/**
- * Returns the loss policy, which decides when a lock counts as lost: as soon as the connection
- * breaks (`suspended`, the safe default), or only when the session ends (`lost`). Throws
- * BadArguments.
- */
-export function checkLossPolicy(policy: LossPolicy | undefined): LossPolicy {
-  if (policy === undefined || policy === 'suspended' || policy === 'lost') return policy ?? 'suspended'
+/** Returns the loss policy, or undefined for the default. Throws BadArguments. */
+export function checkLossPolicy(policy: LossPolicy | undefined): LossPolicy | undefined {
+  if (policy === undefined || policy === 'suspended' || policy === 'lost') return policy
   throw refuse('lossPolicy', 'must be "suspended" or "lost"')
 }

@@ -2,6 +2,7 @@ import { textOrEmpty } from '../base/bytes.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { CallOptions, Op, Stat, WatchEvent, ZnodeClient } from '../client/api.ts'
+import { holdDeadlines } from '../client/hold-deadline.ts'
 import type { LockMode } from './lock-queue.ts'
 import { deleteEphemeral } from './nodes.ts'
 import { untilAnswered } from './retry.ts'
@@ -9,7 +10,7 @@ import { untilAnswered } from './retry.ts'
 /**
  * Why a lock is no longer held.
  *
- * - `suspended`: the connection was interrupted.
+ * - `suspended`: the connection was interrupted, or the session may be about to expire.
  * - `lost`: the session has ended.
  * - `revoked`: another client has taken the lock away.
  * - `released`: this page has called `release()`.
@@ -34,8 +35,13 @@ export class LockLostError extends Error {
 /**
  * When the `signal` of a {@link Hold} aborts after the connection is lost.
  *
- * - `suspended`: as soon as the connection is interrupted. This is the safe choice.
+ * - `suspended`: as soon as the connection is interrupted.
  * - `lost`: only when the session has ended. Protect your writes with `guard()`.
+ *
+ * Without a policy, a hold survives a short interruption, such as a change of the ensemble's
+ * leader. Its signal aborts about half a session timeout after the last contact, before the session
+ * can expire. It aborts immediately if the session timeout is 5 s or less, with the role `client`,
+ * with the option `server`, and in a test ensemble.
  */
 export type LossPolicy = 'suspended' | 'lost'
 
@@ -99,7 +105,7 @@ export async function openHold(
   name: string,
   mode: LockMode,
   path: string,
-  policy: LossPolicy,
+  policy: LossPolicy | undefined,
   signal?: AbortSignal,
   fence?: Zxid,
 ): Promise<Hold> {
@@ -123,12 +129,18 @@ export async function openHold(
     if (type === 'NodeDeleted') lose('revoked')
     else if (!end.signal.aborted) look().catch((error: unknown) => lose(hasCode(error, 'NoNode') ? 'revoked' : 'lost'))
   }
+  const deadline = policy === undefined ? holdDeadlines.get(client) : undefined
   let stat: Stat
   try {
     // The state listener below sees only later changes, so it would miss an interruption that has
     // already begun. In that case read again, which waits until the connection is back.
-    do stat = await look(signal)
-    while (policy === 'suspended' && client.state === 'suspended')
+    do {
+      if (deadline?.isInDoubt) {
+        await untilAnswered(client, (options) => client.sync(path, options), signal)
+        deadline.isInDoubt = false
+      }
+      stat = await look(signal)
+    } while (deadline?.isInDoubt || (policy !== 'lost' && client.state === 'suspended'))
     if (end.signal.aborted || stat.ephemeralOwner !== client.sessionId)
       throw new KeeperError('NoNode', `not owned by this session: ${path}`, { path })
   } catch (error) {
@@ -138,10 +150,11 @@ export async function openHold(
   client.onState(
     ({ state }) => {
       if (state === 'lost' || state === 'closed') lose('lost')
-      else if (state === 'suspended' && policy === 'suspended') lose('suspended')
+      else if (state === 'suspended' && policy !== 'lost' && deadline === undefined) lose('suspended')
     },
     { signal: end.signal },
   )
+  deadline?.add(() => lose('suspended'), end.signal)
   let released: Promise<void> | null = null
   const release = (): Promise<void> => {
     lose('released')

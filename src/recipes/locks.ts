@@ -54,9 +54,7 @@ export interface AcquireOptions {
   readonly signal?: AbortSignal
   /**
    * Determines how soon the hold's `signal` aborts once the connection is lost: see
-   * {@link LossPolicy}.
-   *
-   * @defaultValue `'suspended'`
+   * {@link LossPolicy}. By default, a hold survives a short interruption.
    */
   readonly lossPolicy?: LossPolicy
   /**
@@ -236,7 +234,7 @@ export class Locks extends Opaque {
    * has the lock, and the caller has not received any hold yet. Rejects with NoNode if another page
    * has taken a lock away.
    */
-  async #renewHolds(holds: Hold[], policy: LossPolicy, signal: AbortSignal): Promise<void> {
+  async #renewHolds(holds: Hold[], policy: LossPolicy | undefined, signal: AbortSignal): Promise<void> {
     const isOver = (hold: Hold): boolean => hold.signal.aborted
     // While one hold is replaced, another may end.
     for (let at = holds.findIndex(isOver); at >= 0; at = holds.findIndex(isOver)) {

@@ -20,6 +20,7 @@ import { deliverEntries, deliverRecovered } from './delivery.ts'
 import { DigestWatch } from './digest-watch.ts'
 import { Disk } from './disk.ts'
 import { inspectReplica } from './inspection.ts'
+import { PageSession } from './page-session.ts'
 import { PeerLinks } from './peer-links.ts'
 import { peerOptionsOf, type ReplicaOptions } from './peer-options.ts'
 import { PreparedFeed } from './prepared-feed.ts'
@@ -55,6 +56,7 @@ type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly s
  * sequence, and reports `stored` only when the log has completed the write (see Disk).
  */
 export class Replica implements RunningReplica {
+  readonly pageSession: PageSession
   readonly #options: Pick<ReplicaOptions, 'log' | 'listener'>
   readonly #server: ReplicaServer
   readonly #platform: Platform
@@ -108,6 +110,7 @@ export class Replica implements RunningReplica {
     server.restore(recovered.base, recovered.snapshot)
     this.#peer = makePeer(peerOptionsOf(options), recovered, this.#clock.now())
     const peer = this.#peer
+    this.pageSession = new PageSession(peer, server, platform)
     const stored = [...recovered.snapshot, ...recovered.entries.map(({ bytes }) => bytes)]
     const space = new Space(
       {
@@ -203,6 +206,12 @@ export class Replica implements RunningReplica {
 
   pageHidden(hidden: boolean): void {
     this.#enqueue({ kind: 'visibilityChanged', hidden })
+  }
+
+  /** Prepares for the end of this worker, without a goodbye. The tick starts the writes for that. */
+  pageFreezes(): void {
+    this.#enqueue({ kind: 'pageFreezes' })
+    this.#enqueue({ kind: 'ticked', now: this.#clock.now() })
   }
 
   reconfig(voters: readonly ReplicaId[]): Promise<void> {
@@ -391,10 +400,13 @@ export class Replica implements RunningReplica {
         this.#space.ticked()
         this.#step({ kind: 'ticked', now })
         if (this.#leading) this.#carryOutServerOrders(this.#server.ticked(now, this.#platform.wall()))
+        this.pageSession.ticked(this.#serving)
         if (this.#ticker.reports(now)) {
+          const tag = this.pageSession.reporting()
           // Report which sessions were active, so that the leader does not expire them.
           const sessions = this.#server.touched()
           if (sessions.length > 0) this.#step({ kind: 'touched', sessions })
+          if (tag !== null) this.#step({ kind: 'syncRequested', tag })
         }
         return
       default:
@@ -490,6 +502,7 @@ export class Replica implements RunningReplica {
         this.#prepared.end()
         return this.#server.stopLeading()
       case 'synced':
+        this.pageSession.synced(order.tag)
         return this.#carryOutServerOrders(this.#server.synced(order.tag))
       case 'touch':
         return this.#server.touch(order.sessions, this.#turnBeganAt)

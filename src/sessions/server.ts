@@ -138,6 +138,13 @@ export class Server implements ReplicaServer {
     return answerOffline(this.#state, packet)
   }
 
+  /** Counts a session as active. Returns its timeout in milliseconds, or 0 if it does not exist. */
+  keepAlive(session: SessionId): number {
+    const timeout = this.#state.sessions.get(session)?.timeout ?? 0
+    if (timeout > 0) this.#touched.add(session)
+    return timeout
+  }
+
   /** Returns the sessions that were active since the last call, encoded for the leader. */
   touched(): Uint8Array {
     for (const session of this.#clients.localSessions()) this.#touched.add(session)
@@ -172,6 +179,11 @@ export class Server implements ReplicaServer {
    */
   saidGoodbye(session: SessionId): void {
     this.#saidGoodbye.add(session)
+  }
+
+  /** True if `ServerOptions.lastRequests` has something to clean up for this session. */
+  needsCleanup(session: SessionId): boolean {
+    return this.#closingRequests(session).length > 0
   }
 
   endSession(session: SessionId): readonly ServerOrder[] {

@@ -65,6 +65,8 @@ export type Fact =
    * and counts as one with a visible page.
    */
   | { readonly kind: 'visibilityChanged'; readonly hidden: boolean }
+  /** The replica's page is being frozen, and is about to end the replica as a crash would. */
+  | { readonly kind: 'pageFreezes' }
   /**
    * This replica should hand the lead to a voter of its choice that has the whole log. With
    * `closes`, the replica is about to shut down: a leader also gives its vote away if the other

@@ -55,7 +55,7 @@ import {
   learnerSyncStored,
 } from './synchronization.ts'
 import { onTouched, sendPongs } from './touched.ts'
-import { onVisibilityChanged, recordPong } from './visibility.ts'
+import { onPageFreezes, onVisibilityChanged, recordPong } from './visibility.ts'
 import { halt, stored, write } from './writes.ts'
 
 export function step(peer: Peer, fact: Fact): Order[] {
@@ -111,6 +111,9 @@ export function step(peer: Peer, fact: Fact): Order[] {
       break
     case 'snapshotWanted':
       peer.snapshotWanted = true
+      break
+    case 'pageFreezes':
+      onPageFreezes(peer)
       break
     case 'visibilityChanged':
       onVisibilityChanged(peer, fact.hidden)

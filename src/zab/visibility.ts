@@ -32,6 +32,14 @@ export function onVisibilityChanged(peer: Peer, hidden: boolean): void {
 }
 
 /**
+ * Counts the page as hidden for a while, however briefly it was. A sole voter then stores the note
+ * that lets it restart without its heir (see leaving.ts).
+ */
+export function onPageFreezes(peer: Peer): void {
+  peer.visibility = { hidden: true, since: peer.now - peer.options.timing.steady }
+}
+
+/**
  * Learner: builds the reply to a ping. A pong is also sent unsolicited, to report live sessions or
  * that this replica is closing.
  */

@@ -65,7 +65,7 @@ test.describe('severe failures in one browser', () => {
     const tabs = await threeVoters(puppets, 'adopted')
     const [alive, frozen, crashed] = tabs
     const frozenId = (await inspectPuppet(frozen)).replica
-    await frozen.freeze()
+    await frozen.freezeSilently()
     await crashed.crash()
     await keepWriting(alive, '/w')
     await alive.page.waitForFunction(() => window.writes.length > 20, { polling: 50 })
@@ -90,7 +90,7 @@ test.describe('severe failures in one browser', () => {
     const [alive, ...others] = tabs
     await keepWriting(alive, '/w')
     await alive.page.waitForFunction(() => window.writes.length > 5, { polling: 50 })
-    for (const tab of others) await tab.freeze()
+    for (const tab of others) await tab.freezeSilently()
     await expect.poll(() => stateOf(alive)).not.toBe('connected')
     const acked = await lastAcked(alive)
     await new Promise((resolve) => setTimeout(resolve, 8000))
@@ -110,7 +110,7 @@ test.describe('severe failures in one browser', () => {
     const { page } = alive
     await page.evaluate(() => window.keeper.create('/r', 'kept').then(() => undefined))
     const suspend = async (): Promise<void> => {
-      for (const tab of others) await tab.freeze()
+      for (const tab of others) await tab.freezeSilently()
       await expect.poll(() => stateOf(alive)).toBe('suspended')
     }
     const readings = () =>

@@ -22,7 +22,7 @@ test('a voter is frozen for long: another replica gets its vote, and the next de
     const observer = tabs[were.indexOf('observing')] as Puppet
     const ids = await Promise.all([leader, other, observer].map(async (tab) => (await inspectPuppet(tab)).replica))
     const own = (await inspectPuppet(frozen)).replica
-    await frozen.freeze()
+    await frozen.freezeSilently()
     const votersNow = async () => [...(await inspectPuppet(leader)).voters].sort()
     await expect.poll(votersNow, { intervals: [1000] }).toEqual([...ids].sort())
     await other.crash()

@@ -52,7 +52,7 @@ test.describe('tabs that can be frozen', () => {
     const [frozen, other] = tabs.filter((_, i) => roles[i]?.role !== 'leading') as [Puppet, Puppet]
     const { replica } = await inspectPuppet(other)
     await expect.poll(() => linksOf(frozen)).toContain(replica)
-    await frozen.freeze()
+    await frozen.freezeSilently()
     await other.page.reload()
     await other.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
     await openKeeper(other, 'thawed', 20_000, NO_GIVING_WAY)
@@ -65,7 +65,7 @@ test.describe('tabs that can be frozen', () => {
     const [tab, frozen] = [await puppets.open(), await puppets.open()]
     for (const one of [tab, frozen]) await openKeeper(one, 'back', 10_000)
     await watchEachOther(tab)
-    await frozen.freeze()
+    await frozen.freezeSilently()
     // By then the first page, which votes alone, has noticed that the other one is silent, and does
     // not leave its vote to it.
     await pause(3000)

@@ -128,7 +128,7 @@ test('new tabs read the newest log beside a frozen tab, and after that tab has c
     await monday.page.evaluate(() => window.keeper.close())
     await write(first, 'Friday')
     await server.kill()
-    await first.freeze()
+    await first.freezeSilently()
     // One tab gets Monday's log, and the other one an empty log.
     const tabs = [await open(), await open()]
     for (const tab of tabs) expect(await read(tab)).toBe('Friday')

@@ -12,6 +12,12 @@ export type { Page } from 'puppeteer-core'
 /** The limit of every wait in milliseconds, as for the assertions of playwright.config.ts. */
 const WAIT_MS = 60_000
 
+/** Runs before the page's scripts, so that its listener is the first one. */
+const HIDE_FREEZE = `addEventListener('freeze', (event) => {
+  if (window.hidesFreeze) event.stopImmediatePropagation()
+  window.hidesFreeze = false
+}, true)`
+
 declare global {
   interface Window {
     keeper: Keeper
@@ -33,6 +39,8 @@ export interface Puppet {
   /** Its renderer's process. */
   readonly pid: number
   freeze(): Promise<void>
+  /** Freezes the page without the event `freeze`, as Safari does, so that it keeps its replica. */
+  freezeSilently(): Promise<void>
   thaw(): Promise<void>
   crash(): Promise<void>
 }
@@ -83,6 +91,7 @@ export class Puppets {
     const before = await this.#renderers()
     const page = await this.#started().newPage()
     page.setDefaultTimeout(WAIT_MS)
+    await page.evaluateOnNewDocument(HIDE_FREEZE)
     if (isCollecting()) {
       await page.evaluateOnNewDocument(SWITCH_ON)
       page.on('console', (message) => collect(page, message.text()))
@@ -158,6 +167,7 @@ export class Puppets {
       page,
       pid,
       freeze: () => state('frozen'),
+      freezeSilently: () => page.evaluate('window.hidesFreeze = true').then(() => state('frozen')),
       thaw: () => state('active'),
       async crash() {
         // The renderer that should answer is the one that dies, so an error is expected.

@@ -133,7 +133,7 @@ async function disturb(faults: readonly ('crash' | 'freeze')[], steps: Iterable<
     await visit(other)
     let reached = ''
     const strike = async (dialog: Dialog): Promise<void> => {
-      if (faults.includes('freeze')) await other.freeze()
+      if (faults.includes('freeze')) await other.freezeSilently()
       reached = dialog.message()
       if (faults.includes('crash')) process.kill(tab.pid, 'SIGKILL')
       else await dialog.dismiss()
@@ -236,7 +236,7 @@ for (const [release, details] of [['this release', {}], ...mixedSince('0.5')] as
       await save(tab)
       await visit(frozen, server.url)
       const replica = await frozen.page.evaluate(async () => (await window.keeper.inspect()).replica)
-      await frozen.freeze()
+      await frozen.freezeSilently()
 
       expect(await signOut(tab)).toEqual([expect.stringContaining('still on the disk')])
       expect(await stored(tab, `tabkeeper-files/${user.id}|tabkeeper:groups`)).toEqual([])

@@ -217,6 +217,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   reveal: (stage, words) => {
     for (const word of words) stage.turn(stage.actor(id(word)), [{ kind: 'visibilityChanged', hidden: false }])
   },
+  /** `page-freezes 1`: the page of 1 gets the event `freeze`. */
+  'page-freezes': (stage, words) => {
+    for (const word of words) stage.turn(stage.actor(id(word)), [{ kind: 'pageFreezes' }])
+  },
   reconfig: (stage, words, options) => {
     const voters = ids(options.get('voters') ?? '')
     stage.turn(stage.actor(id(words[0])), [{ kind: 'reconfigRequested', tag: Number(options.get('tag') ?? 1), voters }])

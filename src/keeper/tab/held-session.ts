@@ -1,7 +1,7 @@
 import type { EnsembleId } from '../../base/ids.ts'
 import { sessionLock } from '../../base/liveness-locks.ts'
 import { holdLock } from './page-locks.ts'
-import { forgetSessions, markSession } from './session-marks.ts'
+import { forgetSessions, markOf, markSession, type SessionMark } from './session-marks.ts'
 
 /**
  * A session of this page, with the Web Lock that shows that the page is alive. When the lock
@@ -16,8 +16,11 @@ export class HeldSession {
    * session's end by the lock, and rely on the goodbye message that this page sends when it closes.
    */
   readonly held: Promise<void>
-  /** Releases the lock immediately. */
-  readonly release: () => void
+  /** False once the lock was released. */
+  isHeld = true
+  /** True if the last `mark` has reached localStorage. */
+  isMarked = false
+  readonly #release: () => void
   readonly #lock: string
 
   constructor(ensemble: EnsembleId, id: string) {
@@ -25,20 +28,26 @@ export class HeldSession {
     this.#lock = sessionLock(ensemble, id)
     const { held, release } = holdLock(this.#lock)
     this.held = held
-    this.release = release
+    this.#release = release
+  }
+
+  /** Releases the lock immediately. */
+  release(): void {
+    this.isHeld = false
+    this.#release()
   }
 
   /**
    * Records the session in localStorage. The next page that opens ends every recorded session whose
-   * lock is free, so call this only while the lock is held.
+   * lock is free, so first call this while the lock is held.
    */
-  note(): void {
-    markSession(this.#lock, 'open')
+  mark(mark: SessionMark): void {
+    this.isMarked = markSession(this.#lock, mark)
   }
 
-  /** Records in localStorage that the page is shutting down gracefully, as opposed to crashing. */
-  saidGoodbye(): void {
-    markSession(this.#lock, 'left')
+  /** True if the record shows that another page has ended the session. */
+  get wasEnded(): boolean {
+    return this.isMarked && (markOf(this.#lock) ?? 'ending') === 'ending'
   }
 
   /**

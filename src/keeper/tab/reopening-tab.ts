@@ -1,8 +1,10 @@
 import { debug, swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
 import { type FramePipe, SessionEndedError } from '../../client/frame-pipe.ts'
+import type { SessionHost } from '../../client/hold-deadline.ts'
 import type { AskOffline } from '../../client/offline-reads.ts'
 import type { FileKeeper } from '../../files/api.ts'
 import type { RestartingFiles } from '../../task-worker/storage-loss.ts'
@@ -10,7 +12,9 @@ import type { SetAsideCopies } from '../admin/set-aside.ts'
 import type { Backend, RelayPort } from '../backend.ts'
 import type { Invitation } from '../joining/invitation-text.ts'
 import { loadChunk } from '../lazy.ts'
+import { whenOnline } from '../load-ahead.ts'
 import { pageClock, wait } from '../page/clock.ts'
+import { marksOfOthers } from './session-marks.ts'
 import type { Tab, TabListener } from './tab.ts'
 import { noticeCode } from './worker-host.ts'
 
@@ -20,12 +24,15 @@ import { noticeCode } from './worker-host.ts'
 const NOTICED_MS = 1000
 /** The backoff of restarts is reset once a replica has lasted this many milliseconds. */
 const STABLE_MS = 10_000
+/** How long a session that has timed out waits for the worker's opinion, in milliseconds. */
+const OPINION_MS = 1000
 
 /**
  * A backend that wraps a `Tab` (the page's replica), and replaces it with a new one when the
  * replica has to restart. The client waits meanwhile, and resumes its session if that has not
- * expired. There are three causes:
+ * expired. There are four causes:
  *
+ * - The page resumes after the browser has frozen it. Its replica stopped then, as in a crash.
  * - The page returns from the back/forward cache (HTML 7.4.6). Its replica stopped when the user
  *   navigated away ("left" the page).
  * - The replica's storage has failed, as when Safari closes the database of a background page or
@@ -36,6 +43,11 @@ const STABLE_MS = 10_000
 export class ReopeningTab implements Backend {
   readonly keptByHost = true
   readonly clock: Clock
+  readonly sessionHost: SessionHost = {
+    deadline: null,
+    keepSession: (...kept) => this.#tab.keepSession(...kept),
+    isSessionAlive: () => Promise.race([this.#tab.isSessionAlive(), wait(OPINION_MS).then(() => false)]),
+  }
   /** Called each time a new replica has started. */
   onrenewed: (() => void) | null = null
   /** Emits `failed` when the replica restarts because of its storage. */
@@ -44,17 +56,23 @@ export class ReopeningTab implements Backend {
   readonly #notice: TabListener['notice']
   /** Aborts when the keeper closes. */
   readonly #over = new AbortController()
+  /** Aborts when the replica has closed too. */
+  readonly #closed = new AbortController()
   #tab: Tab
   /** The id of the page's session, whose Web Lock each new Tab must acquire again. */
   #session: string | null = null
   /** The session timeout, in milliseconds. */
   #sessionTimeout = Number.POSITIVE_INFINITY
   /**
-   * Set when the page is left. It resolves only if the session has certainly ended, because another
-   * page ends it or its timeout has passed. `connect` then reports the end without waiting for a
-   * replica, so that the first calls of a returning page wait for the next session.
+   * True if the session has certainly ended while the page did not run, because another page ends
+   * it or its timeout has passed. `connect` then reports the end without waiting for a replica, so
+   * that the first calls of a returning page wait for the next session.
    */
-  #sessionEnded: Promise<void> | null = null
+  #hasSessionEnded = false
+  /** Wakes a `connect` that waits for a replica. */
+  #wake = (): void => undefined
+  /** True while the page is in the back/forward cache, where the browser freezes it too. */
+  #isCached = false
   /**
    * Null while a replica is running. During a restart, a promise that resolves when the new replica
    * is running or has failed to start.
@@ -81,6 +99,10 @@ export class ReopeningTab implements Backend {
     this.#open = open
     this.#notice = notice
     this.#attend(tab)
+    // A listener that is added while the event is captured runs after all others. So task workers
+    // and the application can still write in theirs.
+    const freezeLast = (): void => document.addEventListener('freeze', this.#frozen, { once: true })
+    globalThis.addEventListener?.('freeze', freezeLast, { capture: true, signal: this.#closed.signal })
   }
 
   get id(): string {
@@ -105,16 +127,19 @@ export class ReopeningTab implements Backend {
 
   /**
    * Connects the page's client as soon as a replica is running. If the session has ended since the
-   * page was left, the first call throws SessionEndedError instead.
+   * page was left or frozen, the first call throws SessionEndedError instead.
    */
   readonly connect = async (): Promise<FramePipe> => {
-    const ended = this.#sessionEnded?.then(() => true)
-    if (ended !== undefined && (await Promise.race([ended, this.#back().then(() => false)]))) {
-      this.#sessionEnded = null
-      this.#session = null
+    while (this.#away !== null && !this.#hasSessionEnded) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+        void this.#away?.then(resolve)
+      })
+    }
+    if (this.#hasSessionEnded) {
+      this.#hasSessionEnded = false
       throw new SessionEndedError()
     }
-    await this.#back()
     if (this.#failure !== null) throw new KeeperError('SessionExpired', this.#failure.message, { cause: this.#failure })
     return this.#tab.connect()
   }
@@ -182,7 +207,7 @@ export class ReopeningTab implements Backend {
 
   close(): Promise<void> {
     this.#over.abort()
-    return this.#now((tab) => tab.close())
+    return this.#now((tab) => tab.close()).finally(() => this.#closed.abort())
   }
 
   /** Runs `act` once, as soon as a replica is running. */
@@ -218,6 +243,53 @@ export class ReopeningTab implements Backend {
   #attend(tab: Tab): void {
     tab.onleave = this.#left
     tab.onrestart = this.#interrupted
+    tab.onconfirmed = (age) => this.sessionHost.deadline?.confirmed(age)
+  }
+
+  #endSession(): void {
+    this.#hasSessionEnded ||= this.#session !== null
+    this.#session = null
+    this.#wake()
+  }
+
+  /**
+   * Gives up the replica of a page that is being frozen, and starts a new one when it resumes. The
+   * default holds survive only if the ensemble has stood still meanwhile: no other device can
+   * continue without this browser, and the records of its sessions show that no other page has run.
+   */
+  readonly #frozen = (): void => {
+    const tab = this.#tab
+    const isRunning = tab.failure === null
+    if (this.#isCached || (!isRunning && this.#away === null)) return
+    const session = this.#session === null || this.#over.signal.aborted ? null : tab.session
+    const timesOutAt = Date.now() + this.#sessionTimeout
+    const others = marksOfOthers(this.ensembleId)
+    session?.mark(timesOutAt)
+    const isAlone = session?.isMarked && tab.isIndispensable && others.every(([, mark]) => mark !== 'open')
+    const resumed = before('resume', () => {
+      const hasStoodStill = isAlone && !session.wasEnded && marksOfOthers(this.ensembleId).join() === others.join()
+      if (session?.wasEnded || (!hasStoodStill && Date.now() >= timesOutAt)) this.#endSession()
+      // This also shows the other frozen pages that this one has run.
+      session?.mark('open')
+      if (hasStoodStill) this.sessionHost.deadline?.resumed()
+      else this.sessionHost.deadline?.expire()
+      tab.disconnect()
+    })
+    // A start that is under way continues by itself.
+    if (isRunning) this.#restart(resumed.then(() => this.#resume()))
+    tab.freeze()
+  }
+
+  /** Starts a replica after a freeze. The first attempt needs no lazy chunk. */
+  async #resume(): Promise<void> {
+    try {
+      await this.#start(true)
+    } catch (error) {
+      // Without a usable copy of the worker's script, the page has to wait for the network.
+      if (hasCode(error, 'WorkerFailed', 'UpdateNeeded'))
+        await unlessAborted(new Promise<void>(whenOnline), this.#over.signal)
+      await this.#retry(error as KeeperError)
+    }
   }
 
   /**
@@ -226,19 +298,20 @@ export class ReopeningTab implements Backend {
    */
   readonly #left = (endsSession: boolean): void => {
     const leftAt = Date.now()
-    let end = (): void => {}
-    this.#sessionEnded = new Promise<void>((resolve) => {
-      end = resolve
-    })
-    if (endsSession) end()
-    const shown = new Promise<void>((resolve) => {
-      const show = (): void => {
-        if (Date.now() - leftAt >= this.#sessionTimeout) end()
-        resolve()
-      }
-      // `capture` makes this run before the application's listeners, which may call the keeper.
-      addEventListener('pageshow', show, { once: true, capture: true })
-    })
+    this.#isCached = true
+    // The session's lock is released, so any page may end the session from now on.
+    this.sessionHost.deadline?.expire()
+    if (endsSession) this.#endSession()
+    const check = (): void => {
+      if (!this.#isCached) return
+      this.#isCached = false
+      if (this.#tab.session?.wasEnded || Date.now() - leftAt >= this.#sessionTimeout) this.#endSession()
+    }
+    // Chromium calls the listeners of `pageshow` in the order in which they were added, even those
+    // that capture. But it fires `resume` first.
+    const over = new AbortController()
+    addEventListener('resume', check, { capture: true, signal: over.signal })
+    const shown = before('pageshow', check).then(() => over.abort())
     this.#wait(
       shown.then(() => this.#start(false)),
       (error) => {
@@ -250,21 +323,28 @@ export class ReopeningTab implements Backend {
 
   /** Restarts a replica whose storage has failed or whose log was replaced. */
   readonly #interrupted = (why: KeeperError): void => {
-    const former = this.#tab
     debug?.('role', `the replica restarts: ${why.message}`)
     const hasFailed = why.code === 'StorageFailed'
     this.#relapses = hasFailed && pageClock.now() - this.#restartedAt < STABLE_MS ? this.#relapses + 1 : 0
-    const starting = loadChunk('storage', import('./closed-storage.ts'))
-      .then(({ startAgain }) => startAgain(() => this.#start(true), this.#over.signal, why, this.#relapses))
-      // The new tab requests the session's lock before the old one releases it, so that other pages
-      // never see the lock free and end the session.
-      .finally(() => former.releaseSession())
+    this.#restart(this.#retry(why))
+    if (hasFailed) this.#storage.dispatchEvent(new Event('failed'))
+  }
+
+  /** Starts a replica after the failure `why`, with backoff. */
+  async #retry(why: KeeperError): Promise<void> {
+    const { startAgain } = await loadChunk('storage', import('./closed-storage.ts'))
+    return startAgain(() => this.#start(true), this.#over.signal, why, this.#relapses)
+  }
+
+  /** Waits for a replica that continues the session, and ends the keeper if none starts. */
+  #restart(starting: Promise<void>): void {
     this.#wait(starting, (error) => {
       const failure = error instanceof KeeperError ? error : new KeeperError('StorageFailed', String(error))
       this.#failure = failure
+      this.sessionHost.deadline?.expire()
+      this.#tab.releaseSession()
       this.#notice({ code: noticeCode(failure), message: failure.message })
     })
-    if (hasFailed) this.#storage.dispatchEvent(new Event('failed'))
   }
 
   /** Makes the client's calls wait until `started` settles. `failed` is called if it rejects. */
@@ -286,12 +366,18 @@ export class ReopeningTab implements Backend {
     await this.#tab.left
     if (this.#over.signal.aborted) return
     const tab = await this.#open(this.#over.signal, known)
+    tab.session = this.#tab.session
     this.#tab = tab
     this.#restartedAt = pageClock.now()
     this.#attend(tab)
+    this.sessionHost.deadline?.tellHost()
     this.onrenewed?.()
     await tab.join()
     // This does not wait for the lock: a frozen tab may hold it until it is shown again.
     if (this.#session !== null) tab.holdSession(this.#session).catch(swallow())
   }
 }
+
+/** Runs `act` at the next such event, before the application's listeners, and then resolves. */
+const before = (type: 'pageshow' | 'resume', act: () => void): Promise<void> =>
+  new Promise((resolve) => addEventListener(type, () => resolve(act()), { once: true, capture: true }))

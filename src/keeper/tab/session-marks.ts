@@ -1,13 +1,21 @@
 import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
-import { livenessLockOf } from '../../base/liveness-locks.ts'
+import { livenessLockOf, sessionLock } from '../../base/liveness-locks.ts'
 import type { FormerSession } from '../../replica/service/service-api.ts'
 
 /*
  * Records the sessions that pages of this browser have opened. A page holds a Web Lock for its
  * session, and the lock's name is the key of the record. A free lock means that the page is gone,
  * so the next page that opens ends that session without waiting for its timeout. The records are in
- * localStorage because its writes are synchronous, and work even while a page is closing.
+ * localStorage because its calls are synchronous, and work while a page closes, freezes or resumes.
  */
+
+/**
+ * - `open`: the page runs, or has crashed.
+ * - `left`: the page is closing gracefully, and is notifying the other members itself.
+ * - `ending`: the page has left, and another one has begun to end its session.
+ * - A number: the page is frozen, and its session times out then, in milliseconds since 1970.
+ */
+export type SessionMark = 'open' | 'left' | 'ending' | number
 
 /**
  * The lock names of this page's own sessions. The page must not end these sessions even if their
@@ -16,13 +24,20 @@ import type { FormerSession } from '../../replica/service/service-api.ts'
  */
 const own = new Set<string>()
 
-/**
- * Records a session. The state `left` means that its page is closing gracefully, and is notifying
- * the other members itself. A session whose page has crashed stays `open`.
- */
-export function markSession(lock: string, state: 'open' | 'left'): void {
+/** Records a session of this page. Returns false if localStorage has refused that. */
+export function markSession(lock: string, mark: SessionMark): boolean {
   own.add(lock)
-  inStorage((storage) => storage.setItem(lock, state))
+  return inStorage((storage) => storage.setItem(lock, String(mark))) !== null
+}
+
+export const markOf = (lock: string): string | null => inStorage((storage) => storage.getItem(lock))
+
+/**
+ * Shows the pages of these sessions, if they return, that the sessions are over. The records stay,
+ * because this page may be left before it has ended the sessions.
+ */
+export function markEnding(locks: readonly string[]): void {
+  for (const lock of locks) if (markOf(lock) === 'left') inStorage((storage) => storage.setItem(lock, 'ending'))
 }
 
 /** Removes the records of sessions that have ended. */
@@ -37,16 +52,19 @@ export function forgetSessions(locks: readonly string[]): void {
  * Returns the recorded sessions of this browser's other pages. Some of those pages may still be
  * open.
  */
-export function sessionsOfOthers(): readonly FormerSession[] {
-  const sessions: FormerSession[] = []
-  inStorage((storage) => {
-    for (let i = 0; i < storage.length; i++) {
-      const lock = storage.key(i)
-      if (lock !== null && isSessionLock(lock) && !own.has(lock))
-        sessions.push({ lock, left: storage.getItem(lock) === 'left' })
-    }
-  })
-  return sessions
+export const sessionsOfOthers = (): readonly FormerSession[] =>
+  locksOfOthers().map((lock) => ({ lock, left: markOf(lock) !== 'open' }))
+
+/** Returns the ids and marks of the other pages' sessions in this ensemble, sorted by id. */
+export function marksOfOthers(ensemble: EnsembleId): readonly (readonly [string, string | null])[] {
+  const prefix = sessionLock(ensemble, '')
+  const locks = locksOfOthers().filter((lock) => lock.startsWith(prefix))
+  return locks.sort().map((lock) => [lock.slice(prefix.length), markOf(lock)])
+}
+
+function locksOfOthers(): readonly string[] {
+  const keys = inStorage((storage) => Array.from({ length: storage.length }, (_, at) => storage.key(at) ?? ''))
+  return (keys ?? []).filter((lock) => isSessionLock(lock) && !own.has(lock))
 }
 
 function isSessionLock(name: string): boolean {
@@ -55,13 +73,13 @@ function isSessionLock(name: string): boolean {
 }
 
 /**
- * Runs `use` on localStorage, and ignores errors. If localStorage is forbidden or full, the next
- * page cannot end a dead page's session early, and the session lasts until its timeout.
+ * Runs `use` on localStorage, and returns null on an error. If localStorage is forbidden or full,
+ * the next page cannot end a dead page's session early, and the session lasts until its timeout.
  */
-function inStorage(use: (storage: Storage) => void): void {
+function inStorage<T>(use: (storage: Storage) => T): T | null {
   try {
-    use(localStorage)
+    return use(localStorage)
   } catch {
-    // Ignored: the session timeout is the fallback.
+    return null
   }
 }

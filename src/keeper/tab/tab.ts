@@ -22,10 +22,11 @@ import { startupChunk } from '../lazy-startup.ts'
 import type { CheckedOptions } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
 import { watchVisibility } from '../page/lifecycle.ts'
+import { FrozenSessions } from './frozen-sessions.ts'
 import { HeldSession } from './held-session.ts'
 import { LastState } from './last-state.ts'
 import { watchLock } from './page-locks.ts'
-import { forgetSessions } from './session-marks.ts'
+import { forgetSessions, markEnding } from './session-marks.ts'
 import { noticeCode, type WorkerHost } from './worker-host.ts'
 
 /** Receives the events that a keeper emits to the application. */
@@ -63,6 +64,10 @@ export class Tab implements Backend {
    * log was replaced. If this is null, the end is reported like any failure.
    */
   onrestart: ((why: KeeperError) => void) | null = null
+  /** Receives the worker's confirmations of the session. See `HoldDeadline.confirmed`. */
+  onconfirmed: ((age: number | null) => void) | null = null
+  /** The page's latest session. The next Tab takes it over, with its lock if that is still held. */
+  session: HeldSession | null = null
   /**
    * Null until the user navigates away from the page, or the replica must restart. Then it is a
    * promise that resolves when another worker may take over the replica.
@@ -95,7 +100,7 @@ export class Tab implements Backend {
   #closing = false
   /** True if the replica is linked to another page of this browser. */
   #hasSibling = false
-  #session: HeldSession | null = null
+  readonly #frozenSessions: FrozenSessions
   /**
    * The callback from `connectRelay`. It runs on each tick of the worker, whose timers are not
    * throttled.
@@ -114,6 +119,8 @@ export class Tab implements Backend {
     this.#options = options
     this.#signaling = signaling
     this.#listener = listener
+    this.#frozenSessions = new FrozenSessions(started.ensemble, host.replica)
+    markEnding(started.endedSessions)
     this.id = String(started.replica)
     const { exchange, iceServers } = signaling
     this.#vote = signaling.vote?.(started, options, host.replica, listener.notice)
@@ -176,6 +183,20 @@ export class Tab implements Backend {
     return this.#why
   }
 
+  /** True unless other devices can continue without this browser. */
+  get isIndispensable(): boolean {
+    const state = this.#state.now
+    return !this.#signaling.acrossBrowsers || (state?.role === 'leading' && state.voters.join() === this.id)
+  }
+
+  keepSession(session: SessionId | null, hasHolds: boolean): void {
+    if (!this.#over.signal.aborted) void this.#host.replica.keepSession(session, hasHolds)
+  }
+
+  isSessionAlive(): Promise<boolean> {
+    return this.#host.replica.isSessionAlive().catch(swallow(false))
+  }
+
   /** Announces this replica to the other members. */
   join(): Promise<void> {
     return this.#member.join()
@@ -230,20 +251,22 @@ export class Tab implements Backend {
    * released, as in a crash, the other pages of this browser end the session.
    */
   async holdSession(id: string): Promise<void> {
-    const before = this.#session
+    if (this.#why !== null) return
+    const before = this.session
     void this.#host.replica.holdsSession(id)
-    const session = new HeldSession(this.started.ensemble, id)
-    this.#session = session
+    const session = before?.id === id && before.isHeld ? before : new HeldSession(this.started.ensemble, id)
+    this.session = session
     if (before !== null && before.id !== id) {
       before.replaced()
       void this.#host.replica.sessionEnded(before.id)
     }
     // Encrypt the `sessionEnded` signal in advance, because `pagehide` must send it synchronously.
     await Promise.all([session.held, this.#member.mesh.prepare({ kind: 'sessionEnded', session: id })])
-    if (this.#why !== null) return session.release()
+    if (this.#why !== null) return
     // Record the session in localStorage, so that a later page can end it if this one crashes. Also
     // delete such records of earlier pages, whose sessions this replica has ended at its start.
-    session.note()
+    session.mark('open')
+    this.#frozenSessions.lookSoon()
     forgetSessions(this.started.endedSessions)
     this.#member.mesh.tell({ kind: 'sessionOpened', session: id })
   }
@@ -288,17 +311,39 @@ export class Tab implements Backend {
    * Transfers leadership if this replica leads, sends the goodbye, and ends the tab. Idempotent.
    */
   async close(): Promise<void> {
-    if (this.#why !== null) return
+    if (this.session?.wasEnded === false) this.session.mark('left')
+    if (this.#why !== null) return this.releaseSession()
     await this.#closeReplica()
     this.#end(new KeeperError('Closed', 'The keeper was closed.'))
   }
 
   /**
-   * Releases the session's lock. This is needed after `onrestart`, because the tab then ends
-   * without releasing it. Idempotent.
+   * Ends the tab because its page is being frozen. To the others this is a crash of the worker, so
+   * another tab can adopt the replica. A goodbye could pass the only vote to a device that then
+   * leaves. The session's lock and the client's connections stay.
    */
+  freeze(): void {
+    this.#host.freeze()
+    if (this.#why !== null) return
+    this.#quit(true)
+    this.#member.close()
+    this.#why = new KeeperError('Closed', 'The page was frozen.')
+    this.#state.end(this.#why)
+  }
+
+  /** Closes the client's connections if the tab has ended. The client's timeout starts then. */
+  disconnect(): void {
+    if (this.#why === null) return
+    for (const pipe of this.#pipes) {
+      pipe.onclose?.(this.#why.message)
+      pipe.close()
+    }
+    this.#pipes.clear()
+  }
+
+  /** Releases the session's lock, which the tab keeps after `onrestart` and `freeze`. Idempotent. */
   releaseSession(): void {
-    this.#session?.release()
+    this.session?.release()
   }
 
   /** Resolves when the worker has released its replica, or after WORKER_EXIT_MS. */
@@ -334,8 +379,8 @@ export class Tab implements Backend {
    */
   readonly #leave = ({ persisted }: PageTransitionEvent): void => {
     const began = performance.now()
-    this.#session?.saidGoodbye()
-    const { sent, ended } = this.#host.leave(this.#session?.id ?? null, persisted)
+    this.session?.mark('left')
+    const { sent, ended } = this.#host.leave(this.session?.id ?? null, persisted)
     this.left = ended
     const returns = persisted && this.onleave !== null
     this.#quit(returns)
@@ -381,7 +426,7 @@ export class Tab implements Backend {
    * which case its session is not ended.
    */
   #quit(returns = false): void {
-    if (this.#session !== null && !returns) this.#member.mesh.tell({ kind: 'sessionEnded', session: this.#session.id })
+    if (this.session !== null && !returns) this.#member.mesh.tell({ kind: 'sessionEnded', session: this.session.id })
     this.#thinClients?.close()
     this.#member.leave()
     this.#over.abort()
@@ -393,12 +438,8 @@ export class Tab implements Backend {
    */
   #finish(why: KeeperError, keepsSession = false): void {
     this.#why = why
-    if (!keepsSession) this.#session?.release()
-    for (const pipe of this.#pipes) {
-      pipe.onclose?.(why.message)
-      pipe.close()
-    }
-    this.#pipes.clear()
+    if (!keepsSession) this.session?.release()
+    this.disconnect()
     this.#state.end(why)
   }
 
@@ -412,14 +453,21 @@ export class Tab implements Backend {
         if (event.hasOther) this.#vote?.vote.expectOthers()
         this.#thinClients?.ticked()
         this.#ticked()
+        if (this.session?.isMarked && this.#state.now?.serving) this.#frozenSessions.ticked()
         return this.#checkSecret()
+      case 'confirmed':
+        return this.onconfirmed?.(event.at === null ? null : Math.max(0, Date.now() - event.at))
       case 'changed': {
         const { role, leader, voters, epoch } = event.state
         this.#state.changed(event.state)
+        this.#frozenSessions.lookSoon()
         this.#thinClients?.changed(event.state)
         if (event.state.serving) void this.#serveThinClients()
         return this.#listener.ensemble({ role, leader, voters, epoch: epoch.current })
       }
+      case 'linkClosed':
+      case 'lockFreed':
+        return this.#frozenSessions.lookSoon()
       case 'progress':
         return this.#listener.progress({ what: 'snapshot', from: 'member', ...event.snapshot })
       case 'logReplaced':

@@ -1,6 +1,6 @@
 import * as Comlink from 'comlink'
 import { BUILD } from '../../base/build.ts'
-import { SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
+import { FREEZE_HOLD_MS, SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
 import { debug, swallow } from '../../base/debug.ts'
 import { isWebKit } from '../../base/engine.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
@@ -213,6 +213,16 @@ export class WorkerHost {
       addEventListener('pageshow', () => setTimeout(resolve, WORKER_EXIT_MS), { once: true })
     })
     return { sent, ended: Promise.race([left, late]).then(() => this.#worker.terminate()) }
+  }
+
+  /**
+   * Ends the worker of a page that is being frozen, which frees its replica for other tabs. The
+   * page cannot wait for an answer, so it blocks while the worker handles its last requests.
+   */
+  freeze(): void {
+    void this.replica.freeze()
+    for (const until = performance.now() + FREEZE_HOLD_MS; performance.now() < until; );
+    this.terminate()
   }
 
   /** Ends the worker because of `error`, with which pending and later calls reject. */

@@ -3,6 +3,7 @@ import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { ReplicaId, SessionId } from '../../base/ids.ts'
 import type { FramePipe } from '../../client/frame-pipe.ts'
+import type { SessionHost } from '../../client/hold-deadline.ts'
 import { memoryPipe } from '../../client/memory-pipe.ts'
 import type { AskOffline } from '../../client/offline-reads.ts'
 import type { FileKeeper } from '../../files/api.ts'
@@ -63,6 +64,10 @@ export class MemberBackend implements Backend {
   readonly keptByHost = true
   readonly clock = keeperClock
   readonly files: FileKeeper
+  readonly sessionHost: SessionHost = {
+    deadline: null,
+    keepSession: (...kept) => this.#current.node.replica.pageSession.keep(...kept),
+  }
   failure: KeeperError | null = null
   onrenewed: (() => void) | null = null
   readonly #parts: MemberParts
@@ -131,6 +136,8 @@ export class MemberBackend implements Backend {
       })
       state.end(why ?? new KeeperError('Closed', 'The replica has stopped.'))
     })
+    node.replica.pageSession.onconfirmed = (age) => this.sessionHost.deadline?.confirmed(age)
+    this.sessionHost.deadline?.tellHost()
     if (this.#former !== null) node.member.deadSessions.add(this.#former, 'crashed')
     await node.start()
   }

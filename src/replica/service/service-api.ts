@@ -4,7 +4,7 @@
 // A link is a connection to another replica, and signals are the messages that set one up. A fork
 // is a new ensemble that starts from another one's data. A server log is the copy of the ensemble's
 // log at a signaling server.
-import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import type { EnsembleId, ReplicaId, SessionId } from '../../base/ids.ts'
 import type { LinkBinding } from '../../base/link.ts'
 import type { StoredCopy } from '../../storage/copies.ts'
 import type { Ancestry } from '../../storage/txn-log.ts'
@@ -215,6 +215,17 @@ export interface ReplicaService extends ServerLogReplica {
    * Reports that this worker's own page holds this session's lock, so the worker need not watch it.
    */
   holdsSession(session: string): Promise<void>
+  /**
+   * Keeps the page's session alive even while the page has no connection, or none if it is null.
+   * With `hasHolds`, the page gets the event `confirmed`.
+   */
+  keepSession(session: SessionId | null, hasHolds: boolean): Promise<void>
+  /** True if that session exists, and a leader has heard of it recently. */
+  isSessionAlive(): Promise<boolean>
+  /** Called when the page is being frozen. It terminates this worker a moment later. */
+  freeze(): Promise<void>
+  /** True if tasks are assigned to the workers of this session. */
+  hasTasks(session: string): Promise<boolean>
   /** Closes a session whose page has shut down gracefully, or has opened another session. */
   sessionEnded(session: string): Promise<void>
   /**
@@ -272,6 +283,11 @@ export type WorkerEvent =
    * another browser.
    */
   | { readonly kind: 'tick'; readonly hasSibling?: boolean; readonly hasOther?: boolean }
+  /**
+   * The page's session was confirmed `at` this time, in milliseconds since 1970. Null means that it
+   * may soon expire, so that its holds must abort.
+   */
+  | { readonly kind: 'confirmed'; readonly at: number | null }
   | { readonly kind: 'changed'; readonly state: Parameters<ReplicaListener['changed']>[0] }
   | {
       readonly kind: 'notice'

@@ -1,5 +1,6 @@
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
+import type { Server } from '../../sessions/server.ts'
 import type { Claim } from '../../storage/claim.ts'
 import type { IntroducingLink } from '../../transport/peer-link.ts'
 import type { ClientPipe, Platform, RunningReplica } from '../api.ts'
@@ -86,6 +87,7 @@ export interface Running {
   readonly mayReopen: (() => boolean) | undefined
   readonly platform: Platform
   readonly replica: Replica
+  readonly server: ReplicaServer & Partial<Pick<Server, 'needsCleanup'>>
   /** Copies the log to and from signaling servers. */
   readonly serverLog: ServerLogSync
   /**

@@ -2,7 +2,7 @@ import { BUILD } from '../../base/build.ts'
 import { SESSION_GOODBYE_WAIT_MS } from '../../base/closing-timeouts.ts'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
-import { type ReplicaId, sessionFromHex } from '../../base/ids.ts'
+import { type ReplicaId, type SessionId, sessionFromHex } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
 import type { LinkBinding } from '../../base/link.ts'
 import { sessionLock } from '../../base/liveness-locks.ts'
@@ -207,6 +207,25 @@ export class Service implements ReplicaService {
     siblings.ignore(sessionLock(ensemble, session))
   }
 
+  async keepSession(session: SessionId | null, hasHolds: boolean): Promise<void> {
+    this.#running.replica.pageSession.keep(session, hasHolds)
+  }
+
+  async isSessionAlive(): Promise<boolean> {
+    return this.#running.replica.pageSession.isAlive
+  }
+
+  async freeze(): Promise<void> {
+    const { replica, siblings } = this.#running
+    siblings.stop()
+    replica.pageFreezes()
+  }
+
+  async hasTasks(session: string): Promise<boolean> {
+    const id = sessionFromHex(session)
+    return id !== null && this.#running.server.needsCleanup?.(id) === true
+  }
+
   async sessionEnded(session: string): Promise<void> {
     const { deadSessions } = this.#running
     const id = sessionFromHex(session)
@@ -218,6 +237,7 @@ export class Service implements ReplicaService {
     const { replica, relay, deadSessions, siblings, browser, platform, release } = this.#running
     siblings.stop()
     relay.close()
+    void this.keepSession(null, false)
     const id = session === null ? null : sessionFromHex(session)
     // End the session if the page will not return. A page that may be restored from the
     // back/forward cache keeps its session, unless another page of this browser (a *sibling*) is
@@ -226,6 +246,8 @@ export class Service implements ReplicaService {
     if (id !== null && (hasSibling(replica, browser) || !returns)) deadSessions.add(id, 'said goodbye')
     replica.leave()
     if (!returns) return
+    // A message on an open BroadcastChannel would evict the page from the cache.
+    this.#running.linkAcceptor.dropBroadcasts()
     await release()
     // Exit only after the RPC reply has been sent.
     platform.soon(() => this.#parts.exit())
@@ -278,6 +300,8 @@ export class Service implements ReplicaService {
       keepVote: options.keepVote === true,
       timing: { ...TIMES, handoverAfterHidden: options.handoverAfterHidden ?? TIMES.handoverAfterHidden },
     })
+    replica.pageSession.onconfirmed = (age) =>
+      this.#post({ kind: 'confirmed', at: age === null ? null : platform.wall() - age })
     const files =
       this.#parts.files?.({
         ensemble,
@@ -365,6 +389,7 @@ export class Service implements ReplicaService {
       mayReopen,
       platform,
       replica,
+      server,
       serverLog: new ServerLogSync(replica, claim.log, ensemble, server, this.#parts.server, () =>
         this.#post({ kind: 'notice', code: 'SetAside', message: OTHER_HISTORY, peer: null }),
       ),

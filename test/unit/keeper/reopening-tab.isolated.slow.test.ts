@@ -127,7 +127,7 @@ function interruptedPage(open: (attempt: number) => Promise<Tab>) {
   const told: string[] = []
   const released: string[] = []
   const first = visit('first', Promise.resolve())
-  Object.assign(first.tab, { releaseSession: () => void released.push('first') })
+  Object.assign(first.tab, { session: 'held', releaseSession: () => void released.push('first') })
   let attempts = 0
   const backing = new ReopeningTab(
     first.tab,
@@ -156,7 +156,8 @@ test('after the browser closes the database, a new replica starts and takes over
   fail(new KeeperError('Closed', 'The replica has ended.'))
   expect(page.released).toEqual([])
   expect(await page.backing.connect()).toBe('next')
-  expect([await kept, page.attempts(), page.released, page.told]).toEqual(['kept', 3, ['first'], []])
+  expect([await kept, page.attempts(), page.released, page.told]).toEqual(['kept', 3, [], []])
+  expect(next.tab.session).toBe('held')
 })
 
 /**
@@ -204,7 +205,7 @@ test('when the browser deletes the data, the page is notified immediately, and n
     code: 'SessionExpired',
     cause: { code: 'StorageFailed', message: expect.stringMatching(/data of this site was deleted/) },
   })
-  expect(page.attempts()).toBe(1)
+  expect([page.attempts(), page.released]).toEqual([1, ['first']])
   expect(page.told).toEqual([expect.stringMatching(/^StorageFailed: The data of this site was deleted/)])
 })
 

@@ -1,0 +1,118 @@
+import { ElapsedTime } from '../base/elapsed-time.ts'
+import { confirmEvery, connectedLimit, disconnectedLimit } from '../base/hold-timeouts.ts'
+import type { SessionId } from '../base/ids.ts'
+import type { ReplicaServer } from '../sessions/orders.ts'
+import type { Server } from '../sessions/server.ts'
+import type { Following, Leading, Peer } from '../zab/peer.ts'
+import { RELAYED_TAGS } from '../zab/relay-state.ts'
+import { isAnswered } from '../zab/sync-read.ts'
+import type { Platform } from './api.ts'
+
+type KeepingServer = ReplicaServer & Partial<Pick<Server, 'keepAlive'>>
+
+/** A relay may keep a report for a heartbeat and a tick, in which at most this many more are made. */
+const RELAY_LAG = 2
+
+/**
+ * Keeps the session of the replica's own page alive, with or without a connection, because a page
+ * whose main thread is blocked cannot reconnect.
+ *
+ * While the page has holds, it also confirms the session (see base/hold-timeouts.ts), by a `sync`
+ * that follows a report of the session to the leader. Hearing the leader would not be enough: the
+ * leader may be cut off from its quorum, or may not hear this replica.
+ */
+export class PageSession {
+  /**
+   * Called with the age of each confirmation in milliseconds, or with null when the holds must
+   * abort. After that, the page counts as having none.
+   */
+  onconfirmed: (age: number | null) => void = () => undefined
+  readonly #peer: Peer
+  readonly #server: KeepingServer
+  /** Unlike the replica's clock, this one leaves out no gaps. */
+  readonly #clock: ElapsedTime
+  #session: SessionId | null = null
+  #hasHolds = false
+  /** The session's timeout in milliseconds, or 0 if the tree does not have the session. */
+  #timeout = 0
+  /** Null until this replica has served. The page judges until then. */
+  #confirmedAt: number | null = null
+  /** The role in which the replica serves, or null. */
+  #role: Following | Leading | null = null
+  /** When the latest reports of this role were made, newest first. */
+  #reports: number[] = []
+  /** The time that each pending `sync` confirms, by its tag. */
+  readonly #pending = new Map<number, number>()
+  #askedAt = Number.NEGATIVE_INFINITY
+  /** These tags lie between those of clients and those of relays. */
+  #tag = RELAYED_TAGS / 2
+
+  constructor(peer: Peer, server: KeepingServer, platform: Platform) {
+    this.#peer = peer
+    this.#server = server
+    this.#clock = new ElapsedTime(platform)
+  }
+
+  /** Sets the page's session, and whether it has holds with the default loss policy. */
+  keep(session: SessionId | null, hasHolds: boolean): void {
+    if (session !== this.#session) this.#reports = []
+    this.#session = session
+    this.#hasHolds = hasHolds
+  }
+
+  /** True if the session exists, and a leader has heard of it recently. */
+  get isAlive(): boolean {
+    const limit = this.#role === null ? disconnectedLimit : connectedLimit
+    return this.#confirmedAt !== null && this.#clock.now() - this.#confirmedAt < limit(this.#timeout)
+  }
+
+  /** Must be called on each tick, before the active sessions are reported. */
+  ticked(serving: boolean): void {
+    const now = this.#clock.now()
+    const role = serving && this.#peer.role.kind !== 'looking' ? this.#peer.role : null
+    if (role !== this.#role) {
+      this.#role = role
+      this.#reports = []
+      this.#pending.clear()
+      this.#askedAt = Number.NEGATIVE_INFINITY
+    }
+    this.#timeout = this.#session === null ? 0 : (this.#server.keepAlive?.(this.#session) ?? 0)
+    // A leader that is a quorum by itself cannot be replaced, however long it has slept.
+    if (role?.kind === 'leading' && isAnswered(this.#peer, role, Number.POSITIVE_INFINITY)) this.#confirmedAt = now
+    else if (!this.#hasHolds || this.#confirmedAt === null) {
+      // A new hold starts from the last contact, which has brought the commit that grants it.
+      if (role?.kind === 'following' || role?.late === null) this.#confirmedAt = now - role.silentFor
+    }
+    if (!this.#hasHolds || this.#confirmedAt === null || this.isAlive) return
+    this.#hasHolds = false
+    this.onconfirmed(null)
+  }
+
+  /**
+   * Must be called just before each report of the active sessions. Returns the tag of a `sync` that
+   * must follow the report, or null.
+   */
+  reporting(): number | null {
+    const role = this.#role
+    if (role === null) return null
+    const now = this.#clock.now()
+    // Find the newest report that reaches the leader before the `sync`. Queued ones may not.
+    const lag =
+      role.kind === 'leading' ? 0 : 1 + Math.sign(role.touched.length) + (role.relay.level > 1 ? RELAY_LAG : 0)
+    this.#reports = [now, ...this.#reports.slice(0, RELAY_LAG + 2)]
+    const reportedAt = this.#reports[lag]
+    if (!this.#hasHolds || reportedAt === undefined || now - this.#askedAt < confirmEvery(this.#timeout)) return null
+    this.#askedAt = now
+    this.#pending.set(++this.#tag, reportedAt)
+    return this.#tag
+  }
+
+  /** Must be called when any `sync` is answered. */
+  synced(tag: number): void {
+    const reportedAt = this.#pending.get(tag)
+    if (reportedAt === undefined) return
+    this.#pending.delete(tag)
+    this.#confirmedAt = Math.max(reportedAt, this.#confirmedAt ?? reportedAt)
+    this.onconfirmed(this.#clock.now() - this.#confirmedAt)
+  }
+}
