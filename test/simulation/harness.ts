@@ -9,7 +9,7 @@ import { witnessRun } from './witness/witness-run.ts'
  * The ways to play a seed: a timed life with the smallest state machine; the same with journals
  * from the beginning; one with the product's server and clients; one with a member that lies; one
  * with a task queue; browsers that keep files of tasks; jobs; unequal devices; a full quota;
- * disks that are restored from backups;
+ * holders of a lock that are cut off; disks that are restored from backups;
  * people who open and close pages; a signaling server with the only vote; a change of the secret;
  * and an untimed walk.
  */
@@ -24,6 +24,7 @@ export const HARNESSES = [
   'jobs',
   'devices',
   'space',
+  'holds',
   'restored',
   'visits',
   'witness',
@@ -76,6 +77,7 @@ export const TASK_RUNS = {
   files: async (seed: number) => new (await import('./files/run.ts')).FilesRun(seed).live(),
   jobs: async (seed: number) => new (await import('./jobs/run.ts')).JobsRun(seed).live(),
   devices: async (seed: number) => (await import('./devices/run.ts')).runDevices(seed),
+  holds: async (seed: number) => new (await import('./holds/run.ts')).HoldsRun(seed).live(),
   space: async (seed: number) => new (await import('./space/run.ts')).SpaceRun(seed).live(),
 }
 

@@ -2,6 +2,7 @@ import { DEVICE_MUTANTS } from './devices/device-mutants.ts'
 import { EARLY_COMMIT_MUTANTS } from './early-commit-mutants.ts'
 import { ELECTION_MUTANTS } from './election-mutants.ts'
 import { FILES_MUTANTS } from './files/files-mutants.ts'
+import { HOLD_MUTANTS } from './holds/hold-mutants.ts'
 import { JOB_MUTANTS } from './jobs/job-mutants.ts'
 import { JOURNAL_MUTANTS } from './journal-mutants.ts'
 import { LATE_LEADER_MUTANTS } from './late-leader-mutants.ts'
@@ -45,6 +46,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSFER_MUTANTS,
   ...JOB_MUTANTS,
   ...DEVICE_MUTANTS,
+  ...HOLD_MUTANTS,
   ...SAFETY_MUTANTS,
   ...QUIET_MUTANTS,
   ...LATE_LEADER_MUTANTS,

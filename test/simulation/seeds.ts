@@ -15,6 +15,7 @@ const PORTION: Record<Harness, number> = {
   jobs: 5,
   devices: 5,
   space: 5,
+  holds: 5,
   restored: 20,
   visits: 20,
   witness: 20,

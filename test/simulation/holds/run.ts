@@ -1,0 +1,196 @@
+// Pages with their own replicas compete for one lock with the default loss policy.
+//
+// - M1: a page never gets the lock while the signal of another running holder is live.
+// - M2: changes of the leader and blocked main threads abort no hold, and end no session.
+// - M3: after the faults, the lock is granted again.
+//
+// Every fourth seed has only the harmless events of M2. The others cut the network.
+import { hasCode } from '../../../src/base/errors.ts'
+import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
+import { makeZxid } from '../../../src/base/zxid.ts'
+import { sleep } from '../../../src/recipes/deadline.ts'
+import { Locks } from '../../../src/recipes/locks.ts'
+import { Server } from '../../../src/sessions/server.ts'
+import { bootstrapEntries } from '../../../src/zab/membership.ts'
+import { emptyDisk } from '../disk.ts'
+import type { FilesReport } from '../files/run.ts'
+import { Network } from '../network.ts'
+import { Node } from '../node.ts'
+import type { Random } from '../random.ts'
+import { Violation } from '../violation.ts'
+import { World } from '../world.ts'
+import { MemberPage } from './member-page.ts'
+
+const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
+const FAULTS = 6
+
+export class HoldsRun {
+  readonly #world: World
+  readonly #random: Random
+  readonly #network: Network
+  readonly #isHarmless: boolean
+  readonly #timeout: number
+  readonly #pages: MemberPage[] = []
+  readonly #marks: Record<string, number> = {}
+  #holder: { readonly page: MemberPage; readonly signal: AbortSignal } | null = null
+  #broken: unknown = null
+
+  constructor(seed: number) {
+    this.#world = new World(seed, false)
+    const random = this.#world.random('holds')
+    this.#random = random
+    this.#isHarmless = seed % 4 === 0
+    this.#timeout = this.#isHarmless ? 10_000 : random.pick([2000, 3000, 5000, 6000, 10_000, 10_000, 20_000])
+    this.#network = new Network(this.#world, 1, random.pick([1, 5, 30]))
+    const voters = random.pick([1, 3, 3, 5] as const)
+    const observersMax = random.pick([1, 8])
+    for (let id = random.int(3, 6); id > 0; id--) this.#addPage(id as ReplicaId, voters, observersMax)
+  }
+
+  async live(): Promise<FilesReport> {
+    let failure: string | null = null
+    try {
+      this.#dial()
+      await this.#pass(8000)
+      for (const page of this.#pages) this.#compete(page).catch(this.#fail)
+      for (let n = 0; n < FAULTS; n++) {
+        await this.#pass(this.#random.int(2000, 6000))
+        await (this.#isHarmless ? this.#disturb() : this.#cut())
+      }
+      const before = this.#holder
+      await this.#pass(180_000, () => this.#holder !== before)
+      if (this.#holder === before) throw new Violation('M3', 'the lock is not granted again')
+    } catch (error) {
+      failure = error instanceof Violation ? error.message : String((error as Error)?.stack ?? error)
+    }
+    return { seed: this.#world.seed, failure, virtualMs: this.#world.now, marks: this.#marks }
+  }
+
+  readonly #fail = (cause: unknown): void => {
+    this.#broken ??= cause
+  }
+
+  #count(name: string): void {
+    this.#marks[name] = (this.#marks[name] ?? 0) + 1
+  }
+
+  async #pass(ms: number, isDone = (): boolean => false): Promise<void> {
+    await this.#world.run(this.#world.now + ms, () => this.#broken !== null || isDone())
+    if (this.#broken !== null) throw this.#broken
+  }
+
+  #addPage(id: ReplicaId, voters: 1 | 3 | 5, observersMax: number): void {
+    const node = new Node({
+      world: this.#world,
+      disk: emptyDisk(ENSEMBLE, id, id === 1 ? bootstrapEntries(ENSEMBLE, id, [makeZxid(0, 1), makeZxid(0, 2)]) : []),
+      diskFaults: { latency: 3, stall: 0, failure: 0 },
+      checkers: null,
+      recordedLog: null,
+      browser: `b${id}`,
+      voters,
+      snapshotEvery: 5000,
+      historyEntriesMax: 20_000,
+      observersMax,
+      deployedAt: null,
+      lasting: false,
+      phone: false,
+      handoverAfterHidden: 10_000,
+      lies: false,
+      onWrite: () => undefined,
+      makeServer: () => new Server(),
+      truth: null,
+      marks: new Map(),
+      onBroken: this.#fail,
+    })
+    node.start()
+    const page = new MemberPage(node, this.#timeout)
+    this.#pages.push(page)
+    page.sessions.onState(({ state, reason }) => {
+      if (state === 'lost') this.#lost(page, `session (${reason})`)
+    })
+  }
+
+  #lost({ node }: MemberPage, what: string): void {
+    this.#count(`lost ${what}`)
+    if (this.#isHarmless) this.#fail(new Violation('M2', `page ${node.id} lost its ${what}`))
+  }
+
+  #dial(): void {
+    for (const { node: a } of this.#pages)
+      for (const { node: b } of this.#pages)
+        if (a.id < b.id && !this.#network.connected(a.id, b.id))
+          this.#network.connect(a, b, (station, link) => (station as Node).linkOpened(link))
+    this.#world.after(300, null, () => this.#dial())
+  }
+
+  async #compete(page: MemberPage): Promise<never> {
+    for (;;) {
+      try {
+        await page.sessions.connected()
+        await new Locks(page).request('lock', ({ signal }) => this.#hold(page, signal))
+      } catch (error) {
+        if (!hasCode(error, 'SessionExpired', 'NoNode', 'ConnectionLoss')) throw error
+      }
+      await sleep(page.clock, 100)
+    }
+  }
+
+  async #hold(page: MemberPage, signal: AbortSignal): Promise<void> {
+    if (this.#holder?.signal.aborted === false) {
+      const who = `page ${page.node.id} gets the lock of page ${this.#holder.page.node.id}`
+      this.#fail(new Violation('M1', `${who} at ${this.#world.now}; the session timeout is ${this.#timeout}`))
+    }
+    this.#holder = { page, signal }
+    this.#count('held')
+    await new Promise<void>((resolve) => {
+      signal.addEventListener('abort', () => resolve())
+      page.clock.after(this.#random.int(0, 5 * this.#timeout), resolve)
+    })
+    if (signal.reason?.loss === 'revoked')
+      this.#fail(new Violation('M1', `the session of page ${page.node.id} expired before its signal aborted`))
+    if (signal.aborted) this.#lost(page, 'hold')
+  }
+
+  get #leader(): Node | undefined {
+    return this.#pages.find(({ node }) => node.replica?.peer.role.kind === 'leading')?.node
+  }
+
+  /** Changes the leader. The holder's thread may block before that, or when it is disconnected. */
+  async #disturb(): Promise<void> {
+    const page = this.#holder?.page ?? this.#random.pick(this.#pages)
+    const blocks = this.#random.pick(['never', 'before', 'during'] as const)
+    this.#count(`election, blocked ${blocks}`)
+    this.#leader?.replica?.stepDown('asked')
+    if (blocks === 'never') return
+    if (blocks === 'during') await this.#pass(2000, () => page.sessions.state === 'suspended')
+    page.block()
+    await this.#pass(this.#random.int(1000, 3 * this.#timeout))
+    page.unblock()
+  }
+
+  /** Separates the holder from most others for a while, or stops its worker. */
+  async #cut(): Promise<void> {
+    const random = this.#random
+    const nodes = this.#pages.map(({ node }) => node)
+    const holder = this.#holder?.page.node ?? random.pick(nodes)
+    const kind = random.pick(['alone', 'with the leader', 'partition', 'unheard', 'stuck worker'] as const)
+    this.#count(`${holder === this.#leader ? 'leader' : 'learner'}: ${kind}`)
+    const side = new Set([holder])
+    if (kind === 'with the leader') side.add(this.#leader ?? holder)
+    if (kind === 'partition') for (const node of nodes) if (random.is(0.3)) side.add(node)
+    const resets = kind === 'stuck worker' || random.is(0.3)
+    for (const a of side) {
+      for (const b of nodes.filter((node) => !side.has(node))) {
+        this.#network.cut(a.id, b.id)
+        if (kind !== 'unheard') this.#network.cut(b.id, a.id)
+        if (resets) this.#network.reset(a.id, b.id, () => random.int(0, 100))
+      }
+    }
+    await this.#pass(300)
+    const isStuck = kind === 'stuck worker' && this.#holder?.page.sessions.state === 'suspended'
+    if (isStuck) holder.freeze()
+    await this.#pass(random.int(500, 2 * this.#timeout + 4000))
+    if (isStuck) holder.thaw()
+    this.#network.heal()
+  }
+}
