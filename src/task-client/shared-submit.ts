@@ -3,7 +3,7 @@
 import { hasCode } from '../base/errors.ts'
 import type { Op } from '../client/api.ts'
 import { readNodes } from '../recipes/nodes.ts'
-import { settleOutcome } from '../recipes/retry.ts'
+import { settleOutcome, untilAnswered } from '../recipes/retry.ts'
 import { needBuckets, readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
@@ -11,7 +11,7 @@ import { isSameCall } from '../task-model/records/nonce.ts'
 import { encodeRecord, readRecord } from '../task-model/records/task-record.ts'
 import { failedOp, submit } from '../task-model/transitions.ts'
 import { planKey } from './deduplication.ts'
-import { type GuardedTask, taken } from './guarded-submit.ts'
+import { type GuardedTask, noDependency, taken } from './guarded-submit.ts'
 
 /** The most bytes in a transaction, and what an operation takes besides its path and data. */
 const BYTES_MAX: number = 768 * 1024
@@ -26,16 +26,29 @@ export interface Share {
   readonly adds?: GuardedTask
 }
 
-/** Reads the task's id and key. A duplicate that is found here does not fail the transaction. */
+/** Resolves with the first of these tasks that does not exist, even after a `sync`. */
+async function firstMissing(
+  { client }: QueueContext,
+  paths: QueuePaths,
+  ids: readonly string[],
+): Promise<string | undefined> {
+  const stat = (id: string) => untilAnswered(client, () => client.exists(paths.record(id)))
+  const find = async () => ids[(await Promise.all(ids.map(stat))).indexOf(null)]
+  return (await find()) && settleOutcome(client, paths.root).then(find)
+}
+
+/** Reads the task's conditions, so that a duplicate or a refusal does not fail the transaction. */
 export async function planShare(context: QueueContext, paths: QueuePaths, task: GuardedTask): Promise<Share> {
   const { id, record, dedup, joinsSameId } = task
   const check = (one: string): Op => ({ op: 'check', path: paths.record(one), version: -1 })
   try {
-    const [node, plan] = await Promise.all([
+    const [node, missing, plan] = await Promise.all([
       readNode(context.client, paths.record(id)),
+      firstMissing(context, paths, record.after),
       dedup === null ? { ops: [], record } : planKey(context, paths, task, dedup),
     ])
     if ('join' in plan) return { ops: [], outcome: { id: plan.join } }
+    if (missing !== undefined) throw noDependency(missing)
     const checks = record.after.map(check)
     if (node === null)
       return {

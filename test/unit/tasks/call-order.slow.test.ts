@@ -133,6 +133,35 @@ test('keyed and plain tasks of an ordered group share transactions, also if all 
   expect(await runs()).toEqual(range(200))
 })
 
+test('calls whose dependency is missing cost the others no transaction', async () => {
+  const multi = vi.spyOn(here.tab.client, 'multi')
+  const calls = range(40).map((n) => here.queue.add('send', n, { group: 'g', after: n % 2 === 0 ? [] : ['absent'] }))
+  const outcomes = await tabs.until(
+    Promise.all(
+      calls.map((call) =>
+        call.then(
+          () => 'added',
+          ({ code }) => code,
+        ),
+      ),
+    ),
+  )
+  expect(outcomes).toEqual(range(40).map((n) => (n % 2 === 0 ? 'added' : 'NoNode')))
+  expect(multi).toHaveBeenCalledOnce()
+})
+
+test('a key that another page takes just before the transaction refuses only its own call', async () => {
+  const other = await tabs.page()
+  const multi = here.tab.client.multi.bind(here.tab.client)
+  vi.spyOn(here.tab.client, 'multi').mockImplementationOnce(async (ops) => {
+    await other.queue.add('send', 'other', { group: 'g', dedup: { key: 'k3' } })
+    return multi(ops)
+  })
+  const calls = range(6).map((n) => here.queue.add('send', n, { group: 'g', dedup: { key: `k${n}`, mode: 'reject' } }))
+  expect(await runs(Promise.allSettled(calls))).toEqual(['other', 0, 1, 2, 4, 5])
+  await expect(calls[3]).rejects.toMatchObject({ code: 'NodeExists', path: 'dedup.key' })
+})
+
 test('a keyed call can be aborted until its transaction is sent', async () => {
   await tabs.until(add('first'))
   const { queue } = here
