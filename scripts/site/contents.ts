@@ -13,7 +13,7 @@ export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top),
 export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Start: ['README.md', ...guides('tutorial', 'concepts'), 'examples/README.md'],
   Work: guides('tasks', 'jobs', 'engines', 'files', 'outbox', 'schedules', 'guests'),
-  Coordination: guides('data', 'recipes', 'channels'),
+  Coordination: guides('data', 'recipes', 'tabs', 'channels'),
   Devices: guides('devices', 'offline', 'hosting', 'thin-clients', 'node-devices', 'gateways', 'security'),
   'In your application': guides('frameworks', 'react', 'testing', 'inspector'),
   Reference: [
