@@ -18,6 +18,10 @@ export interface Tab {
   goto(url: string): Promise<void>
   reload(): Promise<void>
   back(): Promise<void>
+  /** Brings it to the front, which hides the other tabs. */
+  show?(): Promise<void>
+  /** Freezes or resumes its page. Only Chromium can. */
+  readonly setLifecycle?: ((state: 'frozen' | 'active') => Promise<void>) | undefined
   /** Runs a script, and resolves with what it resolves with: a JSON value. */
   run(script: string): Promise<unknown>
   close(): Promise<void>

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LaunchOptions } from 'puppeteer-core'
+import type { CDPSession, LaunchOptions } from 'puppeteer-core'
 import { startBrowser } from '../../browser/browser-processes.ts'
 import { type Chromium, chromiumArgs, unpackChromium } from '../../browser/chromium.ts'
 import { run } from '../package/run.ts'
@@ -92,7 +92,14 @@ export async function launch(options: LaunchOptions): Promise<Browser> {
     async tab() {
       const page = await browser.newPage()
       page.on('console', (message) => launched.onlog(message.text()))
+      let session: CDPSession | undefined
+      const setLifecycle = async (state: 'frozen' | 'active'): Promise<void> => {
+        session ??= await page.createCDPSession()
+        await session.send('Page.setWebLifecycleState', { state })
+      }
       return {
+        show: () => page.bringToFront(),
+        setLifecycle: options.browser === 'firefox' ? undefined : setLifecycle,
         goto: async (url) => void (await page.goto(url)),
         reload: async () => void (await page.reload()),
         back: async () => void (await page.goBack()),

@@ -85,6 +85,10 @@ def obey(order, answer):
         tab.load(answer, tab.view.reload)
     elif kind == "back":
         tab.load(answer, tab.view.go_back)
+    elif kind == "show":
+        for other in tabs.values():
+            other.window.set_visible(other is tab)
+        answer()
     elif kind == "run":
         tab.run(answer, order["text"])
     elif kind == "close":

@@ -67,6 +67,7 @@ export async function launchWebKit(profile: string): Promise<Browser> {
       return {
         goto: (url) => load('goto', url),
         reload: () => load('reload'),
+        show: () => load('show'),
         back: () => load('back'),
         run: async (script) => JSON.parse((await ask('run', tab, resultOf(script))) ?? 'null').value,
         close: () => load('close'),

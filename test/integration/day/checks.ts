@@ -1,0 +1,81 @@
+// Judges what the pages of an ordinary day have recorded.
+import type { Answer, Entry, Totals } from './page.ts'
+
+/** The violations of each promise. */
+export type Violations = Readonly<Record<string, readonly string[]>>
+
+/** Node 20 lacks `Map.groupBy`. */
+function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
+  const groups = new Map(items.map((item): [string, T[]] => [keyOf(item), []]))
+  for (const item of items) groups.get(keyOf(item))?.push(item)
+  return groups
+}
+
+const answersIn = (entries: readonly Entry[]): (Entry & Answer)[] => entries.filter((entry) => entry.kind === 'answer')
+
+const acknowledged = (entries: readonly Entry[], call: string): Answer[] =>
+  answersIn(entries).filter(({ name, error }) => name === call && error === undefined)
+
+/** Returns the input of each call of this name, answered or not. */
+export const inputsOf = (entries: readonly Entry[], call: string): string[] =>
+  entries.flatMap((entry) => (entry.kind === 'call' && entry.name === call ? [entry.input] : []))
+
+export const timeOf = (at: number): string => new Date(at).toISOString().slice(11, 23)
+
+export function checkPages(entries: readonly Entry[]): Violations {
+  const texts = (kind: Entry['kind']): string[] =>
+    entries.flatMap((entry) =>
+      entry.kind === kind && 'text' in entry ? [`${timeOf(entry.at)} ${entry.page} ${entry.text}`] : [],
+    )
+  return {
+    'every call of a running page succeeds': answersIn(entries)
+      .filter(({ error, excuse }) => error !== undefined && excuse === null)
+      .map(({ at, page, name, error }) => `${timeOf(at)} ${page} ${name}: ${error}`),
+    'no hold aborts in a running page': texts('aborted'),
+    'no two running pages are inside one lock': texts('overlap'),
+    'no error is logged': texts('error'),
+  }
+}
+
+export function checkTotals(entries: readonly Entry[], { counters, completions }: Totals): Violations {
+  const tried = groupBy(inputsOf(entries, 'count'), (name) => name)
+  const counted = groupBy(acknowledged(entries, 'count'), ({ input }) => input)
+  const completed = groupBy(completions, (id) => id)
+  const tasks = new Set([...acknowledged(entries, 'add').map(({ input }) => input), ...completions])
+  return {
+    'an acknowledged increment counts once, and an unanswered one at most once': [...tried].flatMap(([name, calls]) => {
+      const total = counters[name] ?? 0
+      const values = counted.get(name)?.map(({ value }) => value as number) ?? []
+      const isRight =
+        new Set(values).size === values.length && values.every((value) => value <= total) && total <= calls.length
+      return isRight ? [] : [`${name} is ${total} after ${calls.length} calls and ${values.length} answers`]
+    }),
+    'each task completes once': [...tasks]
+      .filter((id) => completed.get(id)?.length !== 1)
+      .map((id) => `${id} has completed ${completed.get(id)?.length ?? 0} times`),
+  }
+}
+
+/** Describes what has happened, and how long the visible page's calls have taken. */
+export function summarize(entries: readonly Entry[]): string[] {
+  const answers = answersIn(entries)
+  const holds = entries.filter((entry) => entry.kind === 'held').filter(({ name }) => name === 'shared')
+  /** Returns for how much of this call other running pages have held its lock. */
+  const waited = (call: Entry & Answer): number =>
+    holds
+      .filter(({ page }) => call.name === 'lock' && page !== call.page)
+      .reduce((sum, { since, at }) => sum + Math.max(0, Math.min(at, call.at) - Math.max(since, call.since)), 0)
+  const isSlow = (call: Entry & Answer): boolean =>
+    call.at - call.since >= 1000 && call.at - call.since - waited(call) >= 1000
+  const share = (calls: typeof answers): string =>
+    `${(100 - (100 * calls.filter(isSlow).length) / Math.max(1, calls.length)).toFixed(1)} %`
+  const timed = answers.filter(({ isTimed }) => isTimed)
+  const notes = (text: string): number => entries.filter((entry) => entry.kind === 'note' && entry.text === text).length
+  const woken = answers.filter(({ excuse }) => excuse === 'woken')
+  return [
+    `${answers.length} calls, ${notes('resumed')} returns from a freeze, ${notes('restored')} from the back/forward cache`,
+    `${woken.length} calls rejected because a woken page did not know of its lost session`,
+    `${share(timed)} of the visible page's ${timed.length} calls took under a second`,
+    [...groupBy(timed, ({ name }) => name)].map(([name, calls]) => `${name} ${share(calls)}`).join(', '),
+  ]
+}

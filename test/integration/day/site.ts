@@ -1,0 +1,34 @@
+import { cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { SWITCH_ON } from '../../browser/debug-log.ts'
+import { pageOf, type Release } from '../../fixtures/releases/releases.ts'
+import { type Site, serveFolder } from '../package/static-server.ts'
+import { application, type Settings } from './page.ts'
+
+const TOP = fileURLToPath(new URL('../../..', import.meta.url))
+const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>A day</title>'
+
+export interface SiteOptions extends Omit<Settings, 'library'> {
+  /** The default is today's build. */
+  readonly release: Release | undefined
+  readonly hasExchange: boolean
+}
+
+/** Serves `index.html`, which runs the application, and `elsewhere.html`, which has no keeper. */
+export function serveSite(folder: string, { release, hasExchange, ...rest }: SiteOptions): Promise<Site> {
+  cpSync(join(TOP, release ? pageOf(release) : 'lib'), join(folder, 'lib'), { recursive: true })
+  const settings: Settings = { ...rest, library: release ? './lib/tabkeeper.js' : './lib/index.js' }
+  const script = [
+    SWITCH_ON,
+    hasExchange ? '' : 'delete window.SharedWorker; delete window.RTCPeerConnection',
+    // A duplicated tab starts with a copy of the session storage.
+    'if (location.hash) Object.assign(sessionStorage, JSON.parse(decodeURIComponent(location.hash.slice(1))))',
+    // tsx wraps functions in this helper.
+    'const __name = (named) => named',
+    `window.day = (${application})(${JSON.stringify(settings)})`,
+  ]
+  writeFileSync(join(folder, 'index.html'), `${HEAD}<script>${script.join(';\n')}</script>`)
+  writeFileSync(join(folder, 'elsewhere.html'), HEAD)
+  return serveFolder(folder, { 'cache-control': 'max-age=86400' })
+}
