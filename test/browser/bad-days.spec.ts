@@ -168,13 +168,14 @@ test('a slow worker script delays open, and the page is told what it waits for @
   const [page] = (await tabs(1)) as [Page]
   let delayed = 0
   await page.context().route(/replica.*\.js$/, async (route) => {
+    // The page also fetches a copy of the script.
+    if (route.request().resourceType() === 'fetch') return route.continue()
     delayed++
     await new Promise((resolve) => setTimeout(resolve, 17_000))
     await route.continue()
   })
   const notices = await page.evaluate(async () => {
     const said: string[] = []
-    // The default `preload` would request the script once more, to keep a copy.
     const keeper = await window.tabkeeper.Keeper.open({
       ensemble: 'slow',
       preload: [],
