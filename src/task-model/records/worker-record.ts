@@ -36,6 +36,11 @@ export interface WorkerRecord {
    * workers run those tasks too.
    */
   readonly silent?: boolean | undefined
+  /**
+   * True while it holds leases between their attempts, because its disk is full. The age of a lease
+   * then says nothing about its attempt, so the dispatcher leaves timeouts to the worker.
+   */
+  readonly holds?: boolean | undefined
   /** True once it has had to drop the `setup` value of a job to make room for another job. */
   readonly crowded?: boolean | undefined
   /**
@@ -61,6 +66,7 @@ const KNOWN = new Set([
   'speculative',
   'silent',
   'crowded',
+  'holds',
   'browser',
 ])
 
@@ -115,6 +121,13 @@ function paceFields(times: WorkerPace): object {
 /** A worker caches this many jobs, or more while all of them have running tasks. */
 export const JOBS_KEPT = 4
 
+/**
+ * COMPAT(0.7): The data of the node `lead` includes this if its dispatcher allows leases that have no
+ * slot. Older ones time them out, and stall an ordered group if an offer changes during an
+ * assignment. Remove when 0.7 is refused.
+ */
+export const KNOWS_HOLDS = ' holds'
+
 export const SLOTS_MAX = 1024
 
 /** Encodes the record, with added labels that tell the dispatcher what this version supports. */
@@ -155,6 +168,7 @@ export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
         ...(speculative === true ? { speculative } : {}),
         ...(silent === true ? { silent } : {}),
         ...(crowded === true ? { crowded } : {}),
+        ...(read.holds === true ? { holds: true } : {}),
         ...(read.stages === true ? { stages: true } : {}),
         ...(typeof browser === 'string' ? { browser } : {}),
         ...readPace(read.times ?? pace),
