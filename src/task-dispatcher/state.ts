@@ -476,6 +476,10 @@ export class DispatcherState {
       // The id may belong to another task by now, which has a later time.
       if (ending.kind === 'Expired' && facts.expiresAt > this.#now) continue
       if (ending.kind === 'Timeout' && this.#leases.since(ending.id) + facts.timeout > this.#now) continue
+      if (ending.lease !== null && this.#forecast.lineOf(ending.lease.wid)?.record.holds) {
+        this.endLater(ending)
+        continue
+      }
       endings.push(ending.kind === 'Expired' ? { ...ending, lease: this.#leases.ofTask(ending.id) } : ending)
     }
     return endings

@@ -5,6 +5,7 @@ import type { QueuePaths, Speculation, TaskLease } from '../task-model/queue-pat
 import { encodeSchedule, type Schedule } from '../task-model/records/schedule.ts'
 import { KNOWS_STOPS } from '../task-model/records/stop-settings.ts'
 import { encodeRecord, type TaskRecord } from '../task-model/records/task-record.ts'
+import { KNOWS_HOLDS } from '../task-model/records/worker-record.ts'
 import type { TaskFacts } from '../task-model/task-facts.ts'
 import {
   ASKS_BACK,
@@ -38,7 +39,7 @@ export const fence = (paths: QueuePaths, term: number): Op => ({ op: 'check', pa
 export const elect = (paths: QueuePaths, nonce: string, depose: boolean): readonly Op[] => [
   { op: 'setData', path: paths.ctl, data: nonce },
   ...(depose ? [{ op: 'delete', path: paths.lead } as const] : []),
-  { op: 'create', path: paths.lead, data: nonce + ASKS_BACK + KNOWS_STOPS, mode: 'ephemeral' },
+  { op: 'create', path: paths.lead, data: nonce + ASKS_BACK + KNOWS_HOLDS + KNOWS_STOPS, mode: 'ephemeral' },
 ]
 
 export const resign = (paths: QueuePaths, term: number): readonly Op[] => [
