@@ -31,7 +31,7 @@ export interface Host extends KeeperHost {
   /** Null without WebRTC. */
   readonly openConnection: OpenConnection | null
   /** See `QueueContext.wasStopped`. */
-  readonly wasStopped?: (ranFor: number) => Promise<boolean>
+  readonly wasStopped?: (ranFor: number, hurry?: AbortSignal) => Promise<boolean>
   /** Wraps the plain handlers of a guest, so that a result whose size is misreported fails. */
   readonly checkResults?: (handlers: unknown) => unknown
 }

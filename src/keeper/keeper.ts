@@ -20,6 +20,7 @@ import type {
   WatchNotice,
   ZnodeClient,
 } from '../client/api.ts'
+import { beforeClose } from '../client/before-close.ts'
 import type { KeyPair } from '../client/key-auth.ts'
 import { checkOptions } from '../client/known-options.ts'
 import { Barrier, DoubleBarrier } from '../recipes/barrier.ts'
@@ -961,6 +962,8 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     const { sessions, backend } = this.#parts
     const stopped = this.#stopDispatching?.().catch(swallow())
     try {
+      const writes = [...(beforeClose.get(sessions.client) ?? [])]
+      if (writes.length > 0) await Promise.all(writes.map((write) => write()))
       await sessions.close(reason)
       await stopped
     } finally {

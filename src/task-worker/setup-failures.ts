@@ -1,4 +1,5 @@
 // Measures for how long each `context.setup` has been failing at one worker.
+import type { Zxid } from '../base/zxid.ts'
 
 /** A setup that still fails after this many milliseconds is *lasting*. */
 export const SETUP_PATIENCE = 30_000
@@ -13,6 +14,9 @@ export interface SetupRun {
   /** Identifies the job and the handler. */
   readonly scope: string
   readonly beganAt: number
+  /** When the run got its lease, and when its task was added or, after a retry, last written. */
+  readonly leaseZxid: Zxid
+  readonly queuedZxid: Zxid
   /** The worker's edition when the run began. A failed setup is loaded again in each edition. */
   readonly edition: number
 }
@@ -21,8 +25,8 @@ export interface SetupVerdict {
   /** Milliseconds since the first failure. */
   readonly age: number
   readonly isLasting: boolean
-  /** True if this run has tried to load, and false if it may have got an earlier run's error. */
-  readonly hasTried: boolean
+  /** True if the load has failed recently, and began while this run's task was already waiting. */
+  readonly isCurrent: boolean
 }
 
 interface Failing {
@@ -50,8 +54,9 @@ export class SetupFailures {
       this.#all.delete(id)
       this.#all.set(id, failing)
     }
-    const { since, run: first } = failing
-    return { age: now - since, isLasting: first.beganAt - since >= SETUP_PATIENCE, hasTried: first === run }
+    const { since, run: first, failedAt } = failing
+    const isCurrent = first === run || (run.queuedZxid < first.leaseZxid && now - failedAt < SETUP_PATIENCE)
+    return { age: now - since, isLasting: first.beganAt - since >= SETUP_PATIENCE, isCurrent }
   }
 
   has(run: SetupRun, key: string): boolean {

@@ -1,6 +1,7 @@
 // Detects that this process is being stopped. A service manager also signals the programs that
 // handlers have started, so their tasks fail at about the same time, without being at fault.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { swallow } from '../../base/debug.ts'
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
 /** The longest time between the signals to this process and to a program, in milliseconds. */
@@ -54,14 +55,15 @@ export function watchStopSignals(): void {
 /**
  * Resolves with true if this process was told to stop during a run that has just failed after
  * `ranFor` milliseconds. It waits for the signal first, because pm2 signals the programs before
- * their parents. In a row of failures it waits less, so that the row takes at most twice as long.
+ * their parents. In a row of failures it waits less, because an ordered group waits too.
+ * The wait ends early when `hurry` aborts.
  */
-export async function wasStopped(ranFor: number): Promise<boolean> {
+export async function wasStopped(ranFor: number, hurry?: AbortSignal): Promise<boolean> {
   const failedAt = performance.now()
   const isSignalled = (): boolean => signalledAt >= failedAt - ranFor - SIGNALS_APART
   if (isSignalled()) return true
   const isInRow = failedAt - waitedFullyAt < FULL_WAIT_EVERY
   if (!isInRow) waitedFullyAt = failedAt
-  await sleep(isInRow ? Math.min(ranFor, SIGNALS_APART) : SIGNALS_APART)
+  await sleep(isInRow ? Math.min(ranFor, SIGNALS_APART) : SIGNALS_APART, undefined, { signal: hurry }).catch(swallow())
   return isSignalled()
 }

@@ -1,8 +1,11 @@
 // A queue fills one browser's quota, or the application fills what a queue has left. After a
-// reload, a worker must complete every task, and the space must then return.
+// reload, a worker must complete every task, and the space must then return. Its server may
+// be down at first, some tasks may keep failing, and the quota may vanish for moments.
 import { hasCode } from '../../../src/base/errors.ts'
 import type { Client } from '../../../src/client/client.ts'
+import { sleep } from '../../../src/recipes/deadline.ts'
 import { Dispatcher } from '../../../src/task-dispatcher/dispatcher.ts'
+import { LeadersDispatcher } from '../../../src/task-dispatcher/leaders-dispatcher.ts'
 import { watchQueues } from '../../../src/task-dispatcher/watch-queues.ts'
 import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
 import type { TaskQueueContext } from '../../../src/tasks/extras.ts'
@@ -24,6 +27,14 @@ export interface DrainScene {
   readonly keep: number
   /** The number of ordered groups, or 0. */
   readonly groups: number
+  /** For how many milliseconds every attempt fails, once a tenth of the tasks is done. */
+  readonly outage?: number
+  /** So many tasks fail until all tasks that they do not hold up are done. */
+  readonly stubborn?: number
+  /** True if the dispatcher runs in the leader's process, where it prefetches. */
+  readonly prefetches?: boolean
+  /** True if the application takes most of the reserve twice, for 20 s each. */
+  readonly isQuotaFickle?: boolean
 }
 
 export function drainScene(seed: number): DrainScene {
@@ -38,6 +49,10 @@ export function drainScene(seed: number): DrainScene {
     slots: random.pick([1, 8, 50]),
     keep: random.pick([0, 3_600_000]),
     groups: random.pick([0, 20]),
+    outage: random.pick([0, 20_000, 200_000]),
+    stubborn: random.pick([0, 3]),
+    prefetches: random.pick([false, true]),
+    isQuotaFickle: random.pick([false, true]),
   }
 }
 
@@ -59,7 +74,7 @@ export class DrainRun {
   async #play(): Promise<void> {
     const browser = this.#browser
     const { time, quota } = browser
-    const { leftByApplication, slots } = this.#scene
+    const { leftByApplication, slots, groups, outage = 0, stubborn = 0, isQuotaFickle } = this.#scene
     await browser.connect()
     const added = await this.#fill(leftByApplication === undefined ? Number.POSITIVE_INFINITY : 40)
     if (leftByApplication !== undefined) quota.bytes -= quota.free - leftByApplication
@@ -67,34 +82,81 @@ export class DrainRun {
 
     const [first, last] = [0, -1].map((at) => this.#context(browser.clients.at(at) as Client))
     const problems: unknown[] = []
-    const dispatcher = new Dispatcher(watchQueues(first as TaskQueueContext), {
-      onProblem: (problem) => problems.push(problem),
-    })
-    await during(time, dispatcher.start())
+    const stopDispatcher = await this.#dispatch(first as TaskQueueContext, problems)
+    if (this.#scene.prefetches) this.#delayReplies((last as TaskQueueContext).client)
     const queue = await this.#openQueue(last as TaskQueueContext)
     const sent = new Set<string>()
     let runs = 0
-    const send = (_: unknown, { id }: TaskContext): void => {
+    let running = 0
+    let downUntil: number | undefined
+    const failing = new Set<string>()
+    const heldUp = stubborn * (groups > 0 ? Math.ceil(added / groups) : 1)
+    const send = async (_: unknown, { id, token }: TaskContext): Promise<void> => {
+      if (++running > slots) problems.push(`${running} handlers run in ${slots} slots`)
+      if (token.version > 0) browser.count('space-prefetched')
+      await sleep(time, 1)
+      running--
+      if (failing.size < stubborn) failing.add(id)
+      if (sent.size >= added / 10) downUntil ??= time.now() + outage
+      if (time.now() < (downUntil ?? 0) || (failing.has(id) && sent.size < added - heldUp)) {
+        browser.count('space-attempt-failed')
+        // A browser's stack is short enough for the reserve to admit it.
+        throw Object.assign(new Error('HTTP 503'), { stack: '' })
+      }
       sent.add(id)
       runs++
     }
     const worker = await during(time, queue.worker({ send }, { slots }))
+    for (let left = isQuotaFickle ? 2 : 0; left > 0; left--) {
+      const taken = quota.free - 1.2e6
+      quota.bytes -= taken
+      await time.advance(10_000)
+      // Each of these calls makes the worker write its offer.
+      worker.pause()
+      await time.advance(5000)
+      worker.resume()
+      await time.advance(5000)
+      quota.bytes += taken
+      await time.advance(10_000)
+    }
     for (let before = -1; sent.size < added; ) {
       if (sent.size === before) throw new Error(`only ${sent.size} of ${added} tasks have run`)
       before = sent.size
-      await time.until(() => sent.size > before, 30_000).catch(() => undefined)
+      await time.until(() => sent.size > before, 90_000 + outage).catch(() => undefined)
     }
     await during(time, queue.drained())
-    if (runs > added || problems.length > 0) throw new Error(`${added} tasks took ${runs} runs: ${problems}`)
+    // Without any room, the dispatcher's writes are refused, and so are results.
+    const unexpected = problems.filter((problem) => !(isQuotaFickle && hasCode(problem, 'QuotaExceeded')))
+    if ((runs > added && !isQuotaFickle) || unexpected.length > 0)
+      throw new Error(`${added} tasks took ${runs} runs: ${unexpected}`)
     browser.count('space-drained')
 
     await during(time, worker.close())
     const deleted = { isDone: false }
     const deleting = queue.delete().finally(() => Object.assign(deleted, { isDone: true }))
     await Promise.all([deleting, time.until(() => deleted.isDone, 60_000)])
-    await during(time, dispatcher.stop())
+    await during(time, stopDispatcher())
     await time.advance(15_000)
     if (leftByApplication === undefined) await during(time, queue.add('send', 'x'.repeat(8000)))
+  }
+
+  /** Nothing is prefetched for a worker whose writes take no time. */
+  #delayReplies(client: TaskQueueContext['client']): void {
+    const multi = client.multi.bind(client)
+    client.multi = (ops, options) => multi(ops, options).finally(() => sleep(this.#browser.time, 5))
+  }
+
+  /** Starts a dispatcher, and returns the function that stops it. */
+  async #dispatch(context: TaskQueueContext, problems: unknown[]): Promise<() => Promise<void>> {
+    const { time, tabs } = this.#browser
+    if (this.#scene.prefetches) {
+      const dispatcher = new LeadersDispatcher(context)
+      for (const { replica, id } of tabs) if ((await replica.inspect()).leader === id) dispatcher.start(replica)
+      return async () => dispatcher.stop()
+    }
+    const dispatcher = new Dispatcher(watchQueues(context), { onProblem: (problem) => problems.push(problem) })
+    await during(time, dispatcher.start())
+    return () => dispatcher.stop()
   }
 
   #context(client: Client): TaskQueueContext {
@@ -122,7 +184,8 @@ export class DrainRun {
     const { inputBytes, groups } = this.#scene
     const queue = await this.#openQueue(this.#context(clients[0] as Client))
     let added = 0
-    for (const length of [40, 4]) {
+    // Each list must fit one transaction, so that it is refused as a whole.
+    for (const length of inputBytes > 8000 ? [10] : [40, 4]) {
       while (added < most) {
         const tasks = Array.from({ length }, (_, at) => ({
           name: 'send',

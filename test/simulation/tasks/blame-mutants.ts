@@ -23,12 +23,34 @@ export const BLAME_MUTANTS: readonly Mutant[] = [
   runner(
     'bad-row-runs-twice',
     'every second input of a row of bad ones gets an extra run',
-    edit('runner-health', '|| this.#distrusted.has(name)', ''),
+    edit('runner-health', '|| evidence.isDistrusted', ''),
   ),
   runner(
     'extra-run-in-used-runner',
     'an extra run takes any idle runner',
     edit('worker-pool', 'record.needsNewRunner === true', 'false'),
+  ),
+  tested(
+    'every-error-replaces-runner',
+    'harmless errors reload the model',
+    'tasks/engines',
+    edit('runner-health', "length < ROW_MAX) return 'keep'", "length < ROW_MAX) return 'replace'"),
+  ),
+  runner(
+    'harmless-for-ever',
+    'an error stays harmless although its task has succeeded in a new runner',
+    edit('runner-health', "remember(errors, doubt.error, 'harmful')", ''),
+  ),
+  tested(
+    'failures-use-reserve',
+    'failed attempts use up the reserve of a full disk',
+    'replica/drain',
+    edit('write-outcome', 'first.isFailure === true', 'false'),
+  ),
+  setup(
+    'unproven-device-fails-items',
+    'a device that has completed no item fails items whose model has loaded elsewhere',
+    edit('job-devices', "places.has('elsewhere')", 'false'),
   ),
   setup(
     'setup-fails-early',
@@ -43,6 +65,6 @@ export const BLAME_MUTANTS: readonly Mutant[] = [
   setup(
     'download-for-each-item',
     'each item loads a failed setup again',
-    edit('setups', 'failed.set(one.id, one)', ''),
+    edit('setups', 'failed.set(one.id, one)', 'void one'),
   ),
 ]

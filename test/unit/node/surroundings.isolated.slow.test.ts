@@ -151,3 +151,33 @@ test('the files of a batch that times out last until its earlier results are sto
   expect(paths).toHaveLength(40)
   await expect.poll(() => paths.filter(existsSync), PATIENCE).toEqual([])
 })
+
+test('a cancelled run that ends promptly keeps its process', async () => {
+  const queue = (await device()).queue('q')
+  await queue.worker(children, { slots: 1 })
+  // On busy cores a child may miss its 250 ms, so this has several tries.
+  const isKept = async (): Promise<boolean> => {
+    const report = join(folder(), 'report')
+    const task = await queue.add('untilAborted', report)
+    const [, pid] = await hanging(report)
+    await task.cancel()
+    return (await (await queue.add('pid', 0)).result()) === pid
+  }
+  await expect.poll(isKept, PATIENCE).toBe(true)
+})
+
+test('keeper.close() stores a failure that still waits for a signal', async () => {
+  const data = folder()
+  const keeper = await device({}, { data })
+  await keeper.queue('q').add('work', 0, { id: 'one' })
+  await new Promise((resolve) => {
+    const work = async (): Promise<never> => {
+      await sleep(500)
+      setTimeout(() => resolve(keeper.close()), 100)
+      throw new Error('declined')
+    }
+    void keeper.queue('q').worker({ work })
+  })
+  const task = (await device({}, { data })).queue('q').handle('work', 'one')
+  expect(await task.report()).toMatchObject({ state: 'failed' })
+})

@@ -28,6 +28,8 @@ function work(place: Place = 'Web Worker', lastsFor = Number.POSITIVE_INFINITY):
     runners.push(inputs)
     const handler = async (input: unknown, { attempt, signal, saveCheckpoint }: TaskContext): Promise<unknown> => {
       if (inputs.push(input) > lastsFor || input === 'trap') throw new WebAssembly.RuntimeError('out of bounds')
+      if (input === 'cached') return input
+      if (String(input).startsWith('no ')) throw new Error(String(input))
       if (inputs.includes('poison') || input === 'bad') throw new Error('invalid dimensions')
       if (input === 'unsaved') await saveCheckpoint('x'.repeat(20_000))
       if (input === 'final') throw new NonRetryable('corrupt')
@@ -137,4 +139,34 @@ test('the extra run gets a new runner at another worker too, and is the only one
   await tabs.until(here.queue.map('work', numbers(8), { batches: false }).then((job) => job.result()))
   expect(await run(['trap'])).toEqual(['failed 1'])
   expect(runners.filter((one) => one.includes('trap')).map((one) => one[0] === 'trap')).toEqual([false, true])
+})
+
+const times = (count: number, input: string): string[] => numbers(count).map(() => input)
+
+test('an error that a success has followed costs a runner only eight times in a row', async () => {
+  await work()
+  await run(['no face', 'a', ...times(12, 'no face'), 'b'])
+  expect(runners.map(({ length }) => length)).toEqual([10, 6])
+})
+
+test('an error counts again once its task has succeeded in a new runner', async () => {
+  await work()
+  await run(['poison', 'cached'])
+  expect(await run(times(8, 'a'))).toEqual([...times(7, 'failed 1'), 'done 0'])
+  expect(await run(['poison', 'cached', 'a', 'b'])).toEqual(['failed 1', 'done 0', 'failed 1', 'done 0'])
+})
+
+test('a harmless error does not hide one that has broken the engine', async () => {
+  await work()
+  expect((await run(['no face', 'a', 'poison', 'no face', 'b'])).at(-1)).toBe('done 0')
+})
+
+test('only the latest errors are harmless, and only for their handler', async () => {
+  await work()
+  await run([...numbers(9).flatMap((n) => [`no ${n}`, 'a']), 'no 1', 'no 1'])
+  expect(runners).toHaveLength(1)
+  await run(['no 0', 'no 0', 'a'])
+  expect(runners).toHaveLength(3)
+  await run(['no 8', 'no 8'], {}, 'other')
+  expect(runners).toHaveLength(4)
 })

@@ -1,10 +1,12 @@
 // Runs generated jobs on engines that are poisoned by a bad input, wear out, or do not load.
+// Some inputs fail without harm to the engine, and devices pause or leave.
 import { beforeEach, expect, test } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_6, type Release } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_6, RELEASE_0_7, type Release } from '../../simulation/tasks/releases.ts'
+import { Browser } from '../files/stage.ts'
 import { ExecutorTabs, numbers, PLACES, type Place } from './executor-tabs.ts'
 
 beforeEach(() => void captureWarnings())
@@ -15,6 +17,10 @@ const plans = fc.record({
   // The first 16 items are never batched. Each entry is a row of bad inputs.
   bad: fc.array(fc.record({ at: fc.nat(36), count: fc.integer({ min: 1, max: 4 }) }), { maxLength: 3 }),
   isPoisoned: fc.boolean(),
+  /** True if two inputs in five fail with an error that leaves the engine sound. */
+  hasHarmless: fc.boolean(),
+  /** What the members that can load the model do for 80 s, once the job has a result. */
+  absence: fc.constantFrom('none', 'pause', 'leave'),
   /** The number of calls after which an engine traps. */
   lastsFor: fc.constantFrom(Number.POSITIVE_INFINITY, 7, 30),
   /** For how many milliseconds every download fails. */
@@ -37,9 +43,15 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   await tabs.dispatch()
   const { tab, queue } = await tabs.page()
   const bad = new Set(plan.bad.flatMap(({ at, count }) => numbers(count).map((n) => at + n)))
-  const seen = { loads: 0, failedLoads: 0, badRuns: 0, goodRuns: 0, traps: 0 }
+  const harmless = new Set(numbers(plan.size).filter((n) => plan.hasHarmless && !bad.has(n) && (n === 1 || n % 5 > 2)))
+  const seen = { harmlessRuns: 0, risky: 0, loads: 0, failedLoads: 0, badRuns: 0, goodRuns: 0, traps: 0 }
   let outageEnds = Number.POSITIVE_INFINITY
+  let absentSince: number | undefined
+  let members: typeof tabs.workers = []
+  /** The workers in which a success has directly followed the harmless error. */
+  const informed = new Set<string>()
   const engine = (place: Place, canLoad: boolean) => () => {
+    let row: string[] = []
     // Only a runner can be replaced, so an engine in a page never breaks.
     const isInRunner = place.startsWith('Web Worker')
     let calls = 0
@@ -55,9 +67,16 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
       loading ??= download()
       return loading
     }
-    const work = async (n: number, { setup }: TaskContext): Promise<number> => {
+    const work = async (n: number, { setup, worker }: TaskContext): Promise<number> => {
       await setup(load)
       if (plan.duration > 0) await sleep(tab.clock, plan.duration)
+      if (harmless.has(n)) {
+        seen.harmlessRuns++
+        if (row.push('harmless') >= 8 || !informed.has(worker)) seen.risky++
+        throw new Error('no face found')
+      }
+      const before = row.at(-1)
+      row.push('other')
       seen[bad.has(n) ? 'badRuns' : 'goodRuns']++
       if (isInRunner && ++calls > plan.lastsFor) {
         seen.traps++
@@ -65,19 +84,39 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
       }
       isBroken ||= bad.has(n) && isInRunner && plan.isPoisoned
       if (isBroken || bad.has(n)) throw new Error('invalid dimensions')
+      if (before === 'harmless') informed.add(worker)
+      row = []
+      if (plan.absence !== 'none' && absentSince === undefined) {
+        absentSince = tabs.server.now
+        for (const member of members) void (plan.absence === 'pause' ? member.pause() : member.close())
+      }
       return n
     }
     return { work }
   }
   const all = plan.unable === null ? plan.able : [...plan.able, plan.unable]
-  for (const [at, { place, slots }] of all.entries())
-    await tabs.work(place, engine(place, at < plan.able.length), { slots, release })
+  const start = ({ place, slots }: Plan['able'][number], canLoad: boolean): Promise<void> =>
+    tabs.work(place, engine(place, canLoad), {
+      slots,
+      release,
+      browser: canLoad ? tabs.browser : new Browser(tabs, 'b2'),
+    })
+  for (const device of plan.able) await start(device, true)
+  members = [...tabs.workers]
+  if (plan.unable !== null) await start(plan.unable, false)
   outageEnds = tabs.server.now + plan.outage
   const retry = plan.retry > 0 ? { max: plan.retry, backoff: 50 } : 0
   const job = await tabs.until(queue.map('work', numbers(plan.size), { batches: plan.batches, retry }))
   await tabs.until(job.added)
-  const waiting = all.every(isGuest) ? bad.size : 0
+  const refused = bad.size + harmless.size
+  // A guest fails no item, and neither does a device that has completed none.
+  const waiting = plan.able.every(isGuest) ? refused : 0
   const began = tabs.server.now
+  if (plan.absence !== 'none') {
+    await tabs.pass(plan.outage + 80_000)
+    if (plan.absence === 'pause') for (const member of members) member.resume()
+    else for (const device of plan.able) if (!isGuest(device)) await start(device, true)
+  }
   while ((await tabs.until(job.progress())).open > waiting && tabs.server.now < began + 400_000) await tabs.pass(2000)
   await tabs.pass(2000)
   const { done, open } = await tabs.until(job.progress())
@@ -85,19 +124,22 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   const seconds = (tabs.server.now - began) / 1000
   await tabs.close()
   expect({ done, open, failed }, 'the outcome').toEqual({
-    done: plan.size - bad.size,
+    done: plan.size - refused,
     open: waiting,
-    failed: numbers(plan.size).filter((n) => bad.has(n) && waiting === 0),
+    failed: numbers(plan.size).filter((n) => (bad.has(n) || harmless.has(n)) && waiting === 0),
   })
   // A bad input is one incident for each attempt that it may fail, and for each guest.
-  const badAttempts = bad.size * (1 + plan.retry + all.filter(isGuest).length)
-  const incidents = badAttempts + seen.traps
-  const slots = all.reduce((sum, one) => sum + one.slots, 0)
+  const attempts = 1 + plan.retry + all.filter(isGuest).length
+  const badAttempts = bad.size * attempts
+  // A harmless error is one only until its worker can know better, or in a long row of failures.
+  const incidents = badAttempts + seen.traps + seen.risky
+  const slots = all.reduce((sum, one) => sum + one.slots, 0) * (plan.absence === 'leave' ? 2 : 1)
   expect(seen.traps).toBeLessThanOrEqual((seen.goodRuns + seen.badRuns) / plan.lastsFor)
   expect(seen.badRuns, 'the runs of bad inputs').toBeLessThanOrEqual(badAttempts + bad.size + seen.traps)
   expect(seen.goodRuns - done, 'the extra runs of good inputs').toBeLessThanOrEqual(incidents)
   // An incident replaces a runner, and the extra run may need another one.
   expect(seen.loads, 'the loads').toBeLessThanOrEqual(slots + 2 * incidents)
+  expect(seen.harmlessRuns, 'the runs of harmless inputs').toBeLessThanOrEqual(harmless.size * attempts + incidents)
   expect(seen.failedLoads, 'the failed loads').toBeLessThanOrEqual(slots * (2 + seconds / 10))
   expect(tabs.problems).toEqual([])
 }
@@ -106,6 +148,8 @@ const SOUND: Plan = {
   size: 60,
   bad: [],
   isPoisoned: false,
+  hasHarmless: false,
+  absence: 'none',
   lastsFor: Number.POSITIVE_INFINITY,
   outage: 0,
   able: [{ place: 'Web Worker', slots: 1 }],
@@ -120,10 +164,19 @@ const INCIDENTS: Readonly<Record<string, Partial<Plan>>> = {
   'an outage': { outage: 3000 },
   'a device without the model': { unable: { place: 'page', slots: 1 }, duration: 100 },
 }
+const PHONE = { unable: { place: 'page', slots: 1 }, duration: 100, size: 20 } as const
+/** Each entry has the check that release 0.7 fails. */
+const PASSING_TROUBLES: readonly [string, Partial<Plan>, string][] = [
+  ['a device that pauses', { ...PHONE, absence: 'pause' }, 'the outcome'],
+  ['a device that leaves', { ...PHONE, absence: 'leave' }, 'the outcome'],
+  ['harmless errors beside a harmful one', { ...INCIDENTS['a poisoned engine'], hasHarmless: true }, 'the loads'],
+]
 const numRuns = cases({ ci: 20, nightly: 300 })
 
 test('exactly the bad items fail, at a cost that the incidents bound', { timeout: numRuns * 30_000 }, () => {
-  const examples = Object.values(INCIDENTS).map((incident): [Plan] => [{ ...SOUND, ...incident }])
+  const examples = [...Object.values(INCIDENTS), ...PASSING_TROUBLES.map(([, plan]) => plan)].map(
+    (incident): [Plan] => [{ ...SOUND, ...incident }],
+  )
   return fc.assert(
     fc.asyncProperty(plans, (plan) => runJob(plan)),
     { numRuns, examples, endOnFailure: true },
@@ -134,4 +187,8 @@ test('release 0.6 passes without an incident', () => runJob(SOUND, RELEASE_0_6))
 
 test.each(Object.entries(INCIDENTS))('release 0.6 fails good items after %s', (_, incident) =>
   expect(runJob({ ...SOUND, ...incident }, RELEASE_0_6)).rejects.toThrow('the outcome'),
+)
+
+test.each(PASSING_TROUBLES)('release 0.7 does not cope with %s', (_, trouble, check) =>
+  expect(runJob({ ...SOUND, ...trouble }, RELEASE_0_7)).rejects.toThrow(check),
 )

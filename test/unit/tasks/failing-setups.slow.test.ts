@@ -6,6 +6,7 @@ import { NonRetryable } from '../../../src/task-model/task-error.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
+import { Browser } from '../files/stage.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
 
@@ -100,7 +101,7 @@ describe.each(PLACES.slice(0, 2))('in a %s', (place) => {
       )
     expect(await end('fallback')).toEqual(['plain'])
     expect(await end('wraps')).toMatchObject({ message: 'no model' })
-    problem = new NonRetryable('corrupt')
+    problem = new NonRetryable('Importing a module script failed')
     expect(await end('work')).toMatchObject({ name: 'NonRetryable' })
   })
 
@@ -211,4 +212,38 @@ test.each(PLACES.slice(1))('for a page of 0.6, a %s loads a failed setup again i
   await tabs.pass(1000)
   problem = null
   expect(await tabs.until((await tabs.until(here.queue.add('work', 1))).result(), 2000)).toBe(1)
+})
+
+test.each([
+  ['another device', 0],
+  ['this device', 5],
+])('after %s has completed an item and left, a failing load fails %i items', async (device, failed) => {
+  const browser = device === 'this device' ? tabs.browser : new Browser(tabs, 'b2')
+  await tabs.work('page', () => ({ work: () => void tabs.workers[0]?.close() }), { browser })
+  const job = await map('work', numbers(6))
+  await tabs.pass(1000)
+  await tabs.work('page', handlers)
+  await tabs.pass(80_000)
+  expect(await tabs.until(job.progress())).toMatchObject({ done: 1, failed })
+})
+
+test.each([1, 2])('an ordered job whose model loads at none of %i workers fails promptly', async (workers) => {
+  await tabs.until(here.queue.configure({ eachGroup: { ordered: true } }))
+  for (const _ of numbers(workers)) await tabs.work('page', handlers)
+  const job = await map('work', numbers(40))
+  await tabs.pass(29_000)
+  expect(await tabs.until(job.progress())).toMatchObject({ failed: 0 })
+  await tabs.pass(16_000)
+  expect(await tabs.until(job.progress())).toMatchObject({ failed: 40 })
+  expect(downloads).toBeLessThanOrEqual(5 * workers)
+})
+
+describe.each(PLACES)('in a %s', (place) => {
+  test.each([1, 2])("with %i slots, a task outside a job never gets another task's error", async (slots) => {
+    const unlock = (password: string) => sleep(here.tab.clock, 500).then(() => password === 'right' || download())
+    await tabs.work(place, () => ({ work: (password: string, { setup }) => setup(() => unlock(password)) }), { slots })
+    await tabs.until(here.queue.add('work', 'wrong'))
+    const task = await tabs.until(here.queue.add('work', 'right'))
+    expect(await tabs.until(task.result(), 5000)).toBe(true)
+  })
 })
