@@ -146,6 +146,12 @@ export class Client implements ZnodeClient {
     return this.#requests.mayOwnNodes
   }
 
+  /** Gives up a session that is known to have ended, as soon as it has no connection. */
+  sessionEnded(): void {
+    if (this.state === 'suspended') this.#session.finish('SessionExpired', 'the session is over')
+    else if (this.state === 'connected') this.onState(() => this.sessionEnded())
+  }
+
   /** Returns the options. Throws BadArguments unless they are an object. */
   #checked<T extends object>(options: T, kind: OptionsKind): T {
     checkObject(options, 'options')

@@ -1,4 +1,3 @@
-import { KeeperError } from '../base/errors.ts'
 import type { FramePipe } from '../base/frame-pipe.ts'
 
 export type { FramePipe } from '../base/frame-pipe.ts'
@@ -10,13 +9,5 @@ export type { FramePipe } from '../base/frame-pipe.ts'
  * - `TooManySessions`: the servers accept no more clients. A client that never had a session ends;
  *   any other client retries.
  * - `SessionExpired`: no connection will ever be possible again, so the client ends permanently.
- * - A `SessionEndedError`: only the current session ends, and a new one may follow.
  */
 export type Connector = () => Promise<FramePipe>
-
-/** A connector throws this if it knows, without asking a server, that the session is over. */
-export class SessionEndedError extends KeeperError {
-  constructor() {
-    super('SessionExpired', 'the session is over')
-  }
-}

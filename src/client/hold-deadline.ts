@@ -7,6 +7,8 @@ import type { Clock } from './clock.ts'
 export interface SessionHost {
   /** Receives the confirmations. It belongs to the current session. */
   deadline: HoldDeadline | null
+  /** The host calls this if it knows, without a connection, that the current session has ended. */
+  onended?: () => void
   /** Names the session to keep alive, if any, and asks for confirmations if it has holds. */
   keepSession(session: SessionId | null, hasHolds: boolean): void
   /** Resolves promptly, with true if the session was kept alive until now. Never rejects. */

@@ -3,7 +3,7 @@ import type { CallOptions, ClientState, StateChange, WatchNotice, ZnodeClient } 
 import { checkObject } from './arguments.ts'
 import { CHECK_NAMES, signalOf } from './call-options.ts'
 import { Client, type ClientOptions } from './client.ts'
-import { type Connector, SessionEndedError } from './frame-pipe.ts'
+import type { Connector } from './frame-pipe.ts'
 import { HoldDeadline, type SessionHost } from './hold-deadline.ts'
 import { KEY_AUTH } from './key-auth.ts'
 import { microtask } from './microtask.ts'
@@ -51,12 +51,12 @@ export class Sessions {
       try {
         return await connector()
       } catch (error) {
-        // SessionExpired from a connector means that no connection will ever be possible. Its
-        // subclass SessionEndedError ends only the current session.
-        this.#isLast ||= hasCode(error, 'SessionExpired') && !(error instanceof SessionEndedError)
+        // SessionExpired from a connector means that no connection will ever be possible.
+        this.#isLast ||= hasCode(error, 'SessionExpired')
         throw error
       }
     }
+    if (options.host !== undefined) options.host.onended = () => this.#client.sessionEnded()
     this.#client = this.#begin(options)
     this.#state = this.#client.state
   }

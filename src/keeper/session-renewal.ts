@@ -4,7 +4,7 @@
 import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { NO_SESSION, sessionToHex } from '../base/ids.ts'
-import { type Connector, SessionEndedError } from '../client/frame-pipe.ts'
+import type { Connector } from '../client/frame-pipe.ts'
 import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
 import type { CheckedOptions } from './options.ts'
@@ -72,8 +72,7 @@ export const connectorOf =
     try {
       return await backend.connect()
     } catch (error) {
-      if (backend.failure?.code === 'Closed' && !(error instanceof SessionEndedError))
-        throw new KeeperError('ConnectionLoss', backend.failure.message)
+      if (backend.failure?.code === 'Closed') throw new KeeperError('ConnectionLoss', backend.failure.message)
       throw error
     }
   }

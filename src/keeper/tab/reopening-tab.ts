@@ -3,7 +3,7 @@ import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
-import { type FramePipe, SessionEndedError } from '../../client/frame-pipe.ts'
+import type { FramePipe } from '../../client/frame-pipe.ts'
 import type { SessionHost } from '../../client/hold-deadline.ts'
 import type { AskOffline } from '../../client/offline-reads.ts'
 import type { FileKeeper } from '../../files/api.ts'
@@ -63,14 +63,6 @@ export class ReopeningTab implements Backend {
   #session: string | null = null
   /** The session timeout, in milliseconds. */
   #sessionTimeout = Number.POSITIVE_INFINITY
-  /**
-   * True if the session has certainly ended while the page did not run, because another page ends
-   * it or its timeout has passed. `connect` then reports the end without waiting for a replica, so
-   * that the first calls of a returning page wait for the next session.
-   */
-  #hasSessionEnded = false
-  /** Wakes a `connect` that waits for a replica. */
-  #wake = (): void => undefined
   /** True while the page is in the back/forward cache, where the browser freezes it too. */
   #isCached = false
   /**
@@ -125,21 +117,9 @@ export class ReopeningTab implements Backend {
     return this.#tab.join()
   }
 
-  /**
-   * Connects the page's client as soon as a replica is running. If the session has ended since the
-   * page was left or frozen, the first call throws SessionEndedError instead.
-   */
+  /** Connects the page's client as soon as a replica is running. */
   readonly connect = async (): Promise<FramePipe> => {
-    while (this.#away !== null && !this.#hasSessionEnded) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve
-        void this.#away?.then(resolve)
-      })
-    }
-    if (this.#hasSessionEnded) {
-      this.#hasSessionEnded = false
-      throw new SessionEndedError()
-    }
+    await this.#back()
     if (this.#failure !== null) throw new KeeperError('SessionExpired', this.#failure.message, { cause: this.#failure })
     return this.#tab.connect()
   }
@@ -246,10 +226,13 @@ export class ReopeningTab implements Backend {
     tab.onconfirmed = (age) => this.sessionHost.deadline?.confirmed(age)
   }
 
+  /**
+   * Reports that the session has ended while the page did not run, so that the first calls of the
+   * returning page wait for the next one.
+   */
   #endSession(): void {
-    this.#hasSessionEnded ||= this.#session !== null
     this.#session = null
-    this.#wake()
+    this.sessionHost.onended?.()
   }
 
   /**

@@ -18,6 +18,7 @@ function visit(name: string, joined: Promise<void>) {
   const tab = {
     onleave: null as ((endsSession: boolean) => void) | null,
     join: () => joined,
+    keepSession: () => undefined,
     holdSession: async () => undefined,
     close: async () => undefined,
     connect: async () => {
@@ -94,7 +95,12 @@ test.each([
   const [first, second] = [visit('first', Promise.resolve()), visit('second', Promise.resolve())]
   for (const { tab } of [first, second]) Object.assign(tab, { connect: server.connect })
   const backing = new ReopeningTab(first.tab, async () => second.tab)
-  const sessions = new Sessions(backing.connect, { clock: new ManualClock(), random: () => 0, keptByHost: true })
+  const sessions = new Sessions(backing.connect, {
+    clock: new ManualClock(),
+    random: () => 0,
+    keptByHost: true,
+    host: backing.sessionHost,
+  })
   await settled()
   await server.last.welcome()
   await backing.holdSession('0'.repeat(15).concat('7'), 6000)
@@ -119,6 +125,26 @@ test.each([
   const [request] = server.last.requests
   await server.last.reply(request?.xid ?? 0, 'exists', { stat: STAT })
   expect(await called).toMatchObject({ version: 0 })
+})
+
+test('a page that is left during its reconnect backoff gives up its ended session immediately', async () => {
+  cachedPage()
+  const server = new ScriptedServer()
+  const { tab } = visit('first', Promise.resolve())
+  Object.assign(tab, { connect: server.connect })
+  const backing = new ReopeningTab(tab, async () => tab)
+  const sessions = new Sessions(backing.connect, {
+    clock: new ManualClock(),
+    random: () => 0.5,
+    host: backing.sessionHost,
+  })
+  await settled()
+  await server.last.welcome()
+  await server.last.cut()
+  expect(sessions.state).toBe('suspended')
+  tab.onleave?.(true)
+  await settled()
+  expect(sessions.state).toBe('connecting')
 })
 
 /** A page whose replica ends because the browser has closed its database. */
