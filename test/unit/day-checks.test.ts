@@ -26,6 +26,15 @@ test('only a call with an excuse may fail', () => {
   expect(Object.values(violations).flat()).toEqual([expect.stringContaining('ConnectionLoss')])
 })
 
+test('the first calls after Back may reject once, but not as a rule', () => {
+  const back = (at: number): Entry[] => [
+    { page: 'a', at, kind: 'note', text: 'restored' },
+    ...call('add', { since: at, error: 'SessionExpired', excuse: 'woken' }),
+  ]
+  expect(Object.values(checkPages(back(1))).flat()).toEqual([])
+  expect(Object.values(checkPages([...back(1), ...back(2)])).flat()).toEqual(['2 of 2 restored pages'])
+})
+
 test("waiting for a running page's lock does not make a call slow", () => {
   const held: Entry = { page: 'b', at: 900, kind: 'held', name: 'shared', since: 0 }
   expect(summarize([held, ...call('lock'), ...call('count')])).toContain('lock 100.0 %, count 0.0 %')

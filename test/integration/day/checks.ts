@@ -22,6 +22,20 @@ export const inputsOf = (entries: readonly Entry[], call: string): string[] =>
 
 export const timeOf = (at: number): string => new Date(at).toISOString().slice(11, 23)
 
+/** The share of returns after which a page's first calls may reject. One such return always may. */
+const REJECTED_RETURNS_MAX = 0.2
+
+/** Checks the returns that have this note. The entries must be in the order of their times. */
+function checkReturns(entries: readonly Entry[], note: 'resumed' | 'restored'): string[] {
+  const returns = entries.filter((entry) => entry.kind === 'note' && /^(resumed|restored|unblocked)$/.test(entry.text))
+  const rejected = answersIn(entries)
+    .filter(({ excuse }) => excuse === 'woken')
+    .map((call) => returns.findLast(({ page, at }) => page === call.page && at <= call.since))
+  const all = returns.filter((entry) => 'text' in entry && entry.text === note)
+  const count = all.filter((entry) => rejected.includes(entry)).length
+  return count > Math.max(1, REJECTED_RETURNS_MAX * all.length) ? [`${count} of ${all.length} ${note} pages`] : []
+}
+
 export function checkPages(entries: readonly Entry[]): Violations {
   const texts = (kind: Entry['kind']): string[] =>
     entries.flatMap((entry) =>
@@ -31,6 +45,10 @@ export function checkPages(entries: readonly Entry[]): Violations {
     'every call of a running page succeeds': answersIn(entries)
       .filter(({ error, excuse }) => error !== undefined && excuse === null)
       .map(({ at, page, name, error }) => `${timeOf(at)} ${page} ${name}: ${error}`),
+    'the first calls of a woken page rarely reject': [
+      ...checkReturns(entries, 'resumed'),
+      ...checkReturns(entries, 'restored'),
+    ],
     'no hold aborts in a running page': texts('aborted'),
     'no two running pages are inside one lock': texts('overlap'),
     'no error is logged': texts('error'),

@@ -55,6 +55,8 @@ export function application({ library, options, linksNeedMainThread }: Settings)
   let state: 'running' | 'stopped' | 'woken' = 'running'
   /** Aborts when the page stops, and is replaced when it wakes. */
   let awake = new AbortController()
+  /** The value of `awake.signal` during the last increment that has succeeded. */
+  let provenAwake = awake.signal
   let blocks = 0
   const holds = new Map<AbortSignal, string>()
   const pending = new Set<Promise<unknown>>()
@@ -119,7 +121,9 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     await untilAborted(signal)
     holds.delete(signal)
     const { loss } = signal.reason as LockLostError
-    if (loss !== 'released' && !stopped.aborted) record({ kind: 'aborted', text: `${name}: ${loss}` })
+    // A hold that has survived a stop counts again once its page has written.
+    const isExcused = stopped.aborted && provenAwake.aborted
+    if (loss !== 'released' && !isExcused) record({ kind: 'aborted', text: `${name}: ${loss}` })
   }
 
   /** Records a call and its outcome. Resolves with null if it fails. */
@@ -136,6 +140,7 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     try {
       const value = await act()
       if (!before.stopped.aborted) state = 'running'
+      if (!before.stopped.aborted && name === 'count') provenAwake = before.stopped
       answer({ value: typeof value === 'number' ? value : undefined })
       return value
     } catch (error) {
