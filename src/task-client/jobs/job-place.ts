@@ -1,9 +1,6 @@
 import { unlessAborted } from '../../client/abort.ts'
 import { type Turn, untilTurn, type WriteOrder } from '../write-order.ts'
 
-/** The key of the one place that a collection takes for all its items. */
-const ALL = -1
-
 /**
  * The place of a `map` call among the keeper's calls for its ordered group.
  *
@@ -16,54 +13,43 @@ export class JobPlace {
   readonly #group: string
   /** What a place is taken for. After `close`, none is taken. */
   #scope: 'job' | 'item' | 'closed'
-  /** The places by the index of their item, in the order of the line. */
-  readonly #places = new Map<number, { readonly turn: Turn; readonly reached: Promise<void> }>()
+  #place: { readonly turn: Turn; readonly reached: Promise<void> } | null = null
 
   /** `size` is null for an iterator. The caller must call `close` in the end. */
   constructor(turns: WriteOrder, group: string, size: number | null) {
     this.#turns = turns
     this.#group = group
     this.#scope = size === null ? 'item' : 'job'
-    if (size !== null) this.take(ALL)
+    if (size !== null) this.take()
   }
 
-  #keyOf(index: number): number {
-    return this.#scope === 'job' ? ALL : index
+  /** True while one place serves all items, so that they may share transactions. */
+  get isForAll(): boolean {
+    return this.#scope === 'job'
   }
 
-  /** Takes a place for this item, unless it has one. */
-  take(index: number): void {
-    const key = this.#keyOf(index)
-    if (this.#scope === 'closed' || this.#places.has(key)) return
+  /** Takes a place for the next item, unless the job has one. */
+  take(): void {
+    if (this.#scope === 'closed' || this.#place !== null) return
     const turn = this.#turns.take(this.#group, { isBatched: false })
-    this.#places.set(key, { turn, reached: untilTurn(turn) })
+    this.#place = { turn, reached: untilTurn(turn) }
   }
 
-  /** True if no other call has a place between this item and the one with the index before it. */
-  isAdjacent(index: number): boolean {
-    const before = this.#places.get(index - 1)?.turn
-    return this.#scope === 'job' || (before !== undefined && this.#places.get(index)?.turn.number === before.number + 1)
+  /** Resolves when the next item may be written. Only one write at a time may wait or run. */
+  async untilTurn(signal: AbortSignal | undefined): Promise<void> {
+    this.take()
+    if (this.#place !== null) await unlessAborted(this.#place.reached, signal)
   }
 
-  /** Resolves when this item may be written. Only one write at a time may wait or be in flight. */
-  async untilTurn(index: number, signal: AbortSignal | undefined): Promise<void> {
-    // An item that has given up its place must not wait behind later items of its job.
-    const [first] = this.#places.keys()
-    if (first !== this.#keyOf(index)) this.giveUp()
-    this.take(index)
-    const [place] = this.#places.values()
-    if (place !== undefined) await unlessAborted(place.reached, signal)
-  }
-
-  /** Ends the places of the items that are stored. */
-  release(isStored: (index: number) => boolean): void {
-    for (const [index, { turn }] of this.#places) if (isStored(index) && this.#places.delete(index)) turn.end()
+  itemStored(): void {
+    if (this.#scope === 'item') this.giveUp()
   }
 
   /** Lets later calls pass. It must not be called while an item is being written. */
   readonly giveUp = (): void => {
     if (this.#scope === 'job') this.#scope = 'item'
-    this.release(() => true)
+    this.#place?.turn.end()
+    this.#place = null
   }
 
   /** Ends all ordering, because the group is not ordered, or the call has stopped adding. */

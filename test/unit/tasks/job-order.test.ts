@@ -54,13 +54,20 @@ test("an iterator's items take their place as they are read, and it may add task
 
 const LETTERS = 'abcdefghij'.repeat(20)
 
-test.each([
-  ['a collection', () => [...LETTERS]],
-  ['an iterator', () => [...LETTERS].values()],
-])('the items of %s share transactions', async (_, inputs) => {
+test('an iterator is asked for its next input only when the previous one is stored', async () => {
+  const stop = new AbortController()
+  function* inputs(): Generator<string> {
+    yield* 'abcdef'
+    stop.abort()
+  }
+  const added = map(inputs(), { signal: stop.signal }).then((job) => job.added)
+  expect(await runs(Promise.allSettled([added]))).toBe('abcdef')
+})
+
+test('the items of a collection share transactions', async () => {
   tabs.lag = () => 50
   const multi = vi.spyOn(here.tab.client, 'multi')
-  await tabs.until(map(inputs()).then((job) => job.added))
+  await tabs.until(map([...LETTERS]).then((job) => job.added))
   // Two of them write the head.
   expect(multi.mock.calls.length).toBeLessThanOrEqual(5)
   tabs.lag = () => 0

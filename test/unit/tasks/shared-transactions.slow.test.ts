@@ -78,6 +78,21 @@ test.each(SEEDS)('calls have the outcomes and the order of 0.7, despite lost rep
   expect(await trace(seed, TODAY)).toEqual(await trace(seed, RELEASE_0_7))
 })
 
+test.each(SEEDS)("a collection's items keep their order across a lost session, seed %i", async (seed) => {
+  const { tabs, finish } = await stage(seed)
+  const tab = await tabs.openLasting()
+  tabs.lag = () => 50
+  const job = await tabs.until(new TaskQueue<AnyTasks>(tab, 'q').map('send', numbers(140)))
+  const multi = vi.spyOn(tab.client, 'multi')
+  while (multi.mock.calls.length <= seed >> 1) await tabs.pass(50)
+  // The session ends before the transaction arrives, or before its reply does.
+  await tabs.pass(50 * (seed % 2))
+  tab.expire()
+  await tabs.until(job.added)
+  tabs.lag = () => 0
+  expect(await finish()).toEqual(numbers(140))
+})
+
 test.each(SEEDS)("an iterator's items keep their order across lost sessions, seed %i", async (seed) => {
   const { tabs, finish } = await stage(seed)
   const tab = await tabs.openLasting()
