@@ -4,7 +4,7 @@ import { swallow } from '../base/debug.ts'
 import type { Op } from '../client/api.ts'
 import { readNodes } from '../recipes/nodes.ts'
 import { resultsInRecord } from '../task-client/jobs/batch-values.ts'
-import { taskIds } from '../task-model/job-nodes.ts'
+import { idsOfJob } from '../task-client/jobs/job-ids.ts'
 import { type ItemRange, idOfRange, parseRange } from '../task-model/records/job-records.ts'
 import { readRecord } from '../task-model/records/task-record.ts'
 import { type EncodedItem, hasBlob } from '../task-model/values/item.ts'
@@ -50,7 +50,7 @@ export class FirstResults {
     const { first } = range
     this.#done.set(idOfRange(range), { first, bytes: results.reduce((sum, { bytes }) => sum + bytes, 0) })
     // A failed read only leaves more results in the tree.
-    await this.#readEarlier(run, range).catch(swallow())
+    if (this.#hasSpaceAt(first)) await this.#readEarlier(run, range).catch(swallow())
     if (this.#hasSpaceAt(first)) return resultsInRecord(results, TRANSACTION_BYTES - bytesOf(ops))
     this.#end = Math.min(this.#end, first)
     return null
@@ -63,15 +63,15 @@ export class FirstResults {
   }
 
   /** Reads the earlier batches, which other workers or an earlier page may have done. */
-  async #readEarlier({ queue: { client }, paths }: ActiveRun, { prefix, first }: ItemRange): Promise<void> {
-    const unknown = (await taskIds(client, paths, prefix))
+  async #readEarlier({ queue, paths }: ActiveRun, { prefix, first }: ItemRange): Promise<void> {
+    const unknown = (await idsOfJob(queue, paths, prefix))
       .flatMap((id) => (this.#done.has(id) ? [] : (parseRange(id) ?? [])))
       .filter((range) => range.count > 1 && range.first < first)
       .sort((a, b) => a.first - b.first)
     while (unknown.length > 0 && this.#hasSpaceAt(first)) {
       const ranges = unknown.splice(0, READ_TOGETHER)
       const nodes = ranges.map((range) => paths.record(idOfRange(range)))
-      await readNodes(client, nodes, (at, node) => {
+      await readNodes(queue.client, nodes, (at, node) => {
         const range = ranges[at] as ItemRange
         const record = readRecord(node?.data ?? null)
         if (record?.state === 'done')
