@@ -31,6 +31,12 @@ interface Queue {
 /** Which parts of a job the queue's limits may delete one by one. */
 type Loses = 'nothing' | 'anyPart' | 'cancelledFiles'
 
+/**
+ * What the missing items of jobs are taken to have been. No record says that, so it follows from
+ * the limits that the queue has reached. Only lost results are a reason to delete the rest.
+ */
+type Missing = 'results' | 'failures'
+
 class Job {
   head: TaskFacts | null = null
   readonly parts = new Map<string, TaskFacts>()
@@ -173,6 +179,7 @@ export class JobRetention {
     now: number,
     max: number,
     isNeeded: (id: string) => boolean,
+    missing: Missing,
   ): { readonly orders: readonly JobOrder[]; readonly orphans: readonly TaskFacts[] } {
     const orders: JobOrder[] = []
     const orphans: TaskFacts[] = []
@@ -186,7 +193,7 @@ export class JobRetention {
           if (part.state !== 'failed' && !isNeeded(part.id)) orphans.push(part)
         }
       }
-      const action = now < job.nextOrderAt ? null : actionFor(job, now, isNeeded)
+      const action = now < job.nextOrderAt ? null : actionFor(job, now, isNeeded, missing)
       if (head === null || action === null) continue
       job.nextOrderAt = now + COLLECT_AFTER / 2
       orders.push({
@@ -203,11 +210,16 @@ export class JobRetention {
   }
 }
 
-function actionFor(job: Job, now: number, isNeeded: (id: string) => boolean): JobOrder['action'] | null {
+function actionFor(
+  job: Job,
+  now: number,
+  isNeeded: (id: string) => boolean,
+  missing: Missing,
+): JobOrder['action'] | null {
   if (job.head?.head === undefined) return null
   const { total, isCancelled, isReplaceable } = job.head.head
-  const hasLostItems = total !== null && job.items < total && !isCancelled
-  if (job.surplusDone.size === 0 && !hasLostItems && !isReplaceable) return null
+  const hasLostResults = missing === 'results' && total !== null && job.items < total && !isCancelled
+  if (job.surplusDone.size === 0 && !hasLostResults && !isReplaceable) return null
   if (!job.isExpired(now) || isNeeded(job.head.id) || job.hasNeededPart(isNeeded)) {
     // The head lacks `overIterator` if 0.7 or older wrote it, or if a collection began the job.
     return total === null && job.loses === 'nothing' && !job.overIterator ? 'readWriter' : null

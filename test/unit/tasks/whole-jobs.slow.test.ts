@@ -71,6 +71,14 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
     expect(await stored()).toEqual([false, 0])
   })
 
+  test('a job of which 0.7 has deleted only a failure stays', async () => {
+    await tabs.until(here.queue.configure({ keep: 100, keepFailed: 0 }))
+    await map([1, 2, 'bad'])
+    await tabs.visitAfter(8, RELEASE_0_7)
+    await tabs.visitAfter(0)
+    expect(await stored()).toEqual([true, 2])
+  })
+
   test('raising keep saves a job that had exceeded it', async () => {
     await map([1, 2, 'bad'])
     await tabs.visitAfter(8)
