@@ -456,7 +456,7 @@ export interface KeeperOpenOptions {
    * site has been redeployed by then.
    *
    * - `queues`: tasks, their files, and handlers that run in the page.
-   * - `jobs`: queues, and `queue.map`.
+   * - `jobs`: queues, `queue.map` and `queue.watchJobs`.
    * - `webWorkers`: queues, and handlers that run in Web Workers.
    * - `schedules`: queues, and `queue.schedule`.
    * - `channels`: channels, and the remote calls of services.

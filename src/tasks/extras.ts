@@ -1,5 +1,5 @@
 import { KeeperError } from '../base/errors.ts'
-import type { addJob } from '../task-client/jobs/add-job.ts'
+import type { addJob, watchJobs } from '../task-client/jobs/add-job.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { newSchedule, replaceSchedule } from '../task-model/records/schedule-times.ts'
 import type { GuestService } from '../task-worker/guests/guest-service.ts'
@@ -11,7 +11,7 @@ import type { WorkerPool } from '../task-worker/worker-pool.ts'
  */
 export interface QueueExtras {
   schedules(): Promise<{ readonly newSchedule: typeof newSchedule; readonly replaceSchedule: typeof replaceSchedule }>
-  jobs(): Promise<{ readonly addJob: typeof addJob }>
+  jobs(): Promise<{ readonly addJob: typeof addJob; readonly watchJobs: typeof watchJobs }>
   webWorkers(): Promise<{ readonly WorkerPool: typeof WorkerPool }>
   guests(): Promise<{ readonly GuestService: typeof GuestService }>
 }

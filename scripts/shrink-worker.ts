@@ -1,0 +1,59 @@
+// Shrinks the replica's worker, which is half of what a page downloads, beyond what rolldown's
+// minifier does. Terser inlines what is used once, and shortens the names of internal methods.
+import type { Plugin } from 'rolldown'
+import { type ESTree, parseSync, Visitor } from 'rolldown/utils'
+import { minify } from 'terser'
+
+/** The page calls the methods of this class by their names. */
+const EXPOSED_CLASS = 'Service'
+
+const nameOf = (key: ESTree.Node): string => (key.type === 'Identifier' ? key.name : '')
+
+/**
+ * Returns the property names that this module defines only as methods of classes, and only calls.
+ * No stored record and no message can have such a property, because functions are not serialized.
+ * Terser itself keeps the names that the platform uses.
+ */
+export function internalMethods(code: string): readonly string[] {
+  const methods = new Set<string>()
+  const kept = new Set<unknown>(['', 'constructor'])
+  const callees = new Set<ESTree.Node>()
+  let hasExposedClass = false
+  new Visitor({
+    MethodDefinition: ({ kind, key }) => void (kind === 'method' ? methods : kept).add(nameOf(key)),
+    CallExpression: ({ callee }) => void callees.add(callee),
+    MemberExpression(node) {
+      if (!callees.has(node)) kept.add(nameOf(node.property))
+    },
+    Property({ key, value }) {
+      if (!value.type.endsWith('FunctionExpression')) kept.add(nameOf(key))
+    },
+    PropertyDefinition: ({ key }) => void kept.add(nameOf(key)),
+    // A string may be used as a computed key.
+    Literal: ({ value }) => void kept.add(value),
+    TemplateElement: ({ value }) => void kept.add(value.cooked),
+    VariableDeclarator({ id, init }) {
+      if (nameOf(id) !== EXPOSED_CLASS || init?.type !== 'ClassExpression') return
+      hasExposedClass = true
+      for (const member of init.body.body) if ('key' in member) kept.add(nameOf(member.key))
+    },
+  }).visit(parseSync('worker.js', code).program)
+  if (!hasExposedClass) throw new Error(`The worker has no class ${EXPOSED_CLASS}: update EXPOSED_CLASS.`)
+  return [...methods].filter((name) => !kept.has(name))
+}
+
+/** Other workers stay as they are, because the bytes of `exchange.js` join the releases. */
+export const shrinkWorker: Plugin = {
+  name: 'tabkeeper:shrink-worker',
+  async renderChunk(source, { name }) {
+    if (name !== 'replica') return null
+    const { code, map } = await minify(source, {
+      module: true,
+      ecma: 2020,
+      compress: { passes: 2 },
+      mangle: { properties: { regex: new RegExp(`^(${internalMethods(source).join('|')})$`) } },
+      sourceMap: true,
+    })
+    return { code: code as string, map: map as string }
+  },
+}
