@@ -11,7 +11,7 @@ import { FAMILY_NAMES, type FamilyName, generate, type Program } from './program
 
 const released = releasedBuild(LATEST_RELEASE)
 const today = await todaysBuild()
-const COUNT = Number(process.env['PROGRAMS'] ?? cases({ ci: 12, nightly: 125 }))
+const COUNT = Number(process.env['PROGRAMS'] ?? cases({ ci: 12, nightly: 100 }))
 
 const compare = async (build: Build, program: Program): Promise<Difference[]> =>
   unintended(program, await observe(released, program), await observe(build, program))

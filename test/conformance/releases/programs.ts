@@ -1,16 +1,18 @@
 import { fc } from '../../fixtures/fast-check.ts'
 import { bursts } from './programs/bursts.ts'
+import { controls } from './programs/controls.ts'
 import { departures } from './programs/departures.ts'
 import { engines } from './programs/engines.ts'
 import { holds } from './programs/holds.ts'
 import type { Family } from './programs/parts.ts'
 import { retention } from './programs/retention.ts'
+import { schemas } from './programs/schemas.ts'
 import { setups } from './programs/setups.ts'
 import { steps } from './programs/steps.ts'
 import { workflows } from './programs/workflows.ts'
 import type { World } from './world.ts'
 
-const FAMILIES = { workflows, bursts, steps, engines, setups, departures, retention, holds }
+const FAMILIES = { workflows, controls, bursts, steps, engines, setups, departures, retention, schemas, holds }
 
 export type FamilyName = keyof typeof FAMILIES
 export type PlanOf<F extends FamilyName> = Parameters<(typeof FAMILIES)[F]['run']>[1]

@@ -8,8 +8,8 @@ import { FAMILY_NAMES, generate } from './programs.ts'
 
 const released = releasedBuild(LATEST_RELEASE)
 
-test.each(FAMILY_NAMES)('125 %s observe nothing that depends on timing', { timeout: 1_800_000 }, async (family) => {
-  for (const [at, program] of generate(family, 125).entries()) {
+test.each(FAMILY_NAMES)('100 %s observe nothing that depends on timing', { timeout: 1_800_000 }, async (family) => {
+  for (const [at, program] of generate(family, 100).entries()) {
     const timing = { seed: at + 2, roundTrip: 75 + ((at * 13) % 50) }
     const found = differences(await observe(released, program), await observe(released, program, timing))
     expect.soft(found, JSON.stringify({ program, timing })).toEqual([])

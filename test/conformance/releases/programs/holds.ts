@@ -13,12 +13,15 @@ const requests = fc.record({
 })
 const releases = fc.record({ kind: oneOf('release', 'release', 'release', 'abort'), which: fc.nat(9) })
 const events = fc.record({ kind: oneOf('crash', 'close', 'reconnect', 'count'), page: between(0, 1) })
-const plans = fc.record({ steps: listOf(fc.oneof(requests, requests, releases, events), 8, 24) })
+const plans = fc.record({
+/** How the terms end of a candidate that rejoins five times before the steps. */
+shortTerms: oneOf(null, null, null, 'return', 'throw'),
+ steps: listOf(fc.oneof(requests, requests, releases, events), 8, 24) })
 
 type Request = typeof requests extends fc.Arbitrary<infer T> ? T : never
 type Held = { readonly signal: AbortSignal } | null
 
-export const holds = family(plans, async (world, { steps }) => {
+export const holds = family(plans, async (world, { shortTerms, steps }) => {
   const { trace } = world
   const pages = [await world.open(), await world.open()]
   const { keeper: observer } = await world.open()
@@ -65,6 +68,14 @@ export const holds = family(plans, async (world, { steps }) => {
   const pick = <T>(from: Map<number, T>, which: number): T | undefined =>
     [...from].sort(([a], [b]) => a - b)[which % from.size]?.[1]
 
+  if (shortTerms !== null) {
+    const stop = new AbortController()
+    const term = (): void => {
+      if (trace.count('short terms') === 6) stop.abort()
+      if (shortTerms === 'throw') throw new Error(`${OWN}cannot connect`)
+    }
+    await trace.outcome('outcome of the short terms', observer.election('short').lead(term, { rejoin: true, signal: stop.signal }))
+  }
   for (const [at, step] of steps.entries()) {
     now = at
     if ('throws' in step) {

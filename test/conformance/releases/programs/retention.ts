@@ -19,6 +19,8 @@ const plans = fc.record({
   tasks: between(0, 5),
   daysAway: oneOf(0, 1, 8, 8, 40),
   deletes: rarely,
+  /** If set, a task that no worker takes during the first visit needs the job's results. */
+  hasDependent: rarely,
 })
 
 export const retention = family(plans, async (world, plan) => {
@@ -46,6 +48,7 @@ export const retention = family(plans, async (world, plan) => {
   await first.queue.configure({ keep, keepFailed })
   await startWorker(first, 1)
   const job = await first.queue.map('row', state === 'incomplete' ? brokenDownload() : numbers(size), options)
+  if (plan.hasDependent) await first.queue.add('sum', null, { id: 'sum', after: [job] })
   await trace.outcome('added', job.added)
   await world.pause(4 * SETTLE)
   await first.work('page', () => ({ note: (at: number) => trace.count(`runs of task ${at}`) }))
@@ -64,7 +67,7 @@ export const retention = family(plans, async (world, plan) => {
     (await second.queue.jobs()).map(({ id }) => id),
   )
   trace.set('kept results', (await found?.progress())?.done ?? 0)
-  if (plan.deletes) await found?.delete()
+  if (plan.deletes && found) await trace.outcome('deletion', found.delete())
   // Retention must not race with the calls that follow.
   await second.queue.configure({ keep: 1000, keepFailed: 1000 })
   const again = async (): Promise<void> => {
@@ -72,4 +75,7 @@ export const retention = family(plans, async (world, plan) => {
     await Promise.all([readJob(world, 'job', job), startWorker(second, 2)])
   }
   await trace.outcome('second map', again())
+  if (!plan.hasDependent) return
+  await second.work('page', () => ({ sum: (_: unknown, { after }) => after() }))
+  await trace.outcome('outcome of the dependent', second.queue.handle('sum', 'sum').result({ timeout: 4 * SETTLE }))
 })
