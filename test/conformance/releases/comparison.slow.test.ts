@@ -11,13 +11,17 @@ import { FAMILY_NAMES, type FamilyName, generate, type Program } from './program
 
 const released = releasedBuild(LATEST_RELEASE)
 const today = await todaysBuild()
-const COUNT = Number(process.env['PROGRAMS'] ?? cases({ ci: 12, nightly: 100 }))
+
+/** CI runs twelve programs of each family, and six of those that take long. */
+const countInCi = (family: FamilyName): number =>
+  ['workflows', 'controls', 'steps', 'retention'].includes(family) ? 6 : 12
 
 const compare = async (build: Build, program: Program): Promise<Difference[]> =>
   unintended(program, await observe(released, program), await observe(build, program))
 
-test.each(FAMILY_NAMES)(`%s behave as on release ${LATEST_RELEASE}`, { timeout: COUNT * 30_000 }, async (family) => {
-  for (const program of generate(family, COUNT))
+test.each(FAMILY_NAMES)(`%s behave as on release ${LATEST_RELEASE}`, { timeout: 1_800_000 }, async (family) => {
+  const count = Number(process.env['PROGRAMS'] ?? cases({ ci: countInCi(family), nightly: 100 }))
+  for (const program of generate(family, count))
     expect(await compare(today, program), JSON.stringify(program)).toEqual([])
 })
 
@@ -74,7 +78,7 @@ describe('the comparison', () => {
 
   test.each(Object.entries(FAULTS))('fails if %s', async (_, fault) => {
     const faulty = await todaysBuild(fault)
-    for (const program of generate(fault.family, COUNT))
+    for (const program of generate(fault.family, countInCi(fault.family)))
       if ((await compare(faulty, program)).some(({ name }) => fault.shows.test(name))) return
     expect.fail('No program has noticed the fault.')
   })
@@ -102,7 +106,7 @@ describe('the comparison', () => {
       ({ plan }) => 'hasId' in plan && plan.hasId,
     ],
   ])('with 0.6 finds that 0.7 %s', async (_, observation, family, isAffected) => {
-    for (const program of generate(family, COUNT).filter(isAffected)) {
+    for (const program of generate(family, countInCi(family)).filter(isAffected)) {
       const found = differences(await observe(release06, program), await observe(release07, program))
       const names = found.map(({ name }) => name)
       if (names.includes(observation) && !names.includes('aborted')) return

@@ -1,6 +1,7 @@
 // Assembles an ensemble from one build as `TestEnsemble` does, but with latency, devices and
 // runners. Only this file uses the library's internals. Programs get a `Keeper`.
 import type { FramePipe } from '../../../src/base/frame-pipe.ts'
+import type { SessionHost } from '../../../src/client/hold-deadline.ts'
 import type { FileKeeper } from '../../../src/files/api.ts'
 import type { AnyTasks, Handlers, Keeper, TaskQueue, TaskWorker } from '../../../src/index.ts'
 import type { PageState } from '../../../src/task-model/queue-context.ts'
@@ -93,7 +94,7 @@ export class World {
   }
 
   /** Opens a keeper. All devices read one file store, so no file is ever missing. */
-  async open(device = 'laptop'): Promise<Page> {
+  async open(device = 'laptop', role: 'member' | 'client' = 'member'): Promise<Page> {
     const { library, time: clock } = this
     const files = this.#filesOf(device)
     // No program opens a channel, so there is no relay.
@@ -106,7 +107,13 @@ export class World {
       pipe = await backend.connect()
       return this.#delayed(pipe)
     }
-    const sessions = new library.Sessions(connect, { clock, random: this.#fraction, keptByHost: true })
+    const host = role === 'member' ? this.#sessionHost(() => sessions.state === 'connected') : undefined
+    const sessions: InstanceType<Library['Sessions']> = new library.Sessions(connect, {
+      clock,
+      random: this.#fraction,
+      keptByHost: true,
+      host,
+    })
     const changes = new EventTarget()
     const page = {
       state: 'visible' as PageState,
@@ -150,6 +157,23 @@ export class World {
         changes.dispatchEvent(new Event('change'))
       },
     }
+  }
+
+  /** Stands for a member's replica, which confirms the session while its page has holds. */
+  #sessionHost(isConnected: () => boolean): SessionHost {
+    let stop: (() => void) | undefined
+    const confirm = (): void => {
+      stop = this.time.after(1000, confirm)
+      if (isConnected()) host.deadline?.confirmed(0)
+    }
+    const host: SessionHost = {
+      deadline: null,
+      keepSession: (_, hasHolds) => {
+        stop?.()
+        if (hasHolds) stop = this.time.after(1000, confirm)
+      },
+    }
+    return host
   }
 
   #filesOf(browser: string): FileKeeper {

@@ -37,7 +37,9 @@ export const controls = family(plans, async (world, { order, steps }) => {
   const { trace, time } = world
   const { queue } = await world.open()
   // A limit prevents prefetching, which would let timing decide whether an urgent task overtakes.
-  await queue.configure(order === 'none' ? { concurrency: 1 } : { eachGroup: { ordered: true, stopOnFailure: order === 'stopOnFailure' } })
+  await queue.configure(
+    order === 'none' ? { concurrency: 1 } : { eachGroup: { ordered: true, stopOnFailure: order === 'stopOnFailure' } },
+  )
   let endRun = (_how: string): void => undefined
   const send = async (at: number, { signal }: TaskContext): Promise<number> => {
     trace.append('order of runs', at)

@@ -12,18 +12,21 @@ const requests = fc.record({
   throws: rarely,
 })
 const releases = fc.record({ kind: oneOf('release', 'release', 'release', 'abort'), which: fc.nat(9) })
-const events = fc.record({ kind: oneOf('crash', 'close', 'reconnect', 'count'), page: between(0, 1) })
+const events = fc.record({ kind: oneOf('crash', 'close', 'reconnect', 'outage', 'count'), page: between(0, 1) })
 const plans = fc.record({
-/** How the terms end of a candidate that rejoins five times before the steps. */
-shortTerms: oneOf(null, null, null, 'return', 'throw'),
- steps: listOf(fc.oneof(requests, requests, releases, events), 8, 24) })
+  /** How the terms end of a candidate that rejoins five times before the steps. */
+  shortTerms: oneOf(null, null, null, 'return', 'throw'),
+  steps: listOf(fc.oneof(requests, requests, releases, events), 8, 24),
+})
 
 type Request = typeof requests extends fc.Arbitrary<infer T> ? T : never
 type Held = { readonly signal: AbortSignal } | null
 
 export const holds = family(plans, async (world, { shortTerms, steps }) => {
   const { trace } = world
-  const pages = [await world.open(), await world.open()]
+  // The default of `lossPolicy` depends on the role.
+  const open = (page: number): Promise<Page> => world.open('laptop', page === 0 ? 'member' : 'client')
+  const pages = [await open(0), await open(1)]
   const { keeper: observer } = await world.open()
   /** By the step of its request, the function that ends each hold, and each call's controller. */
   const holders = new Map<number, () => void>()
@@ -74,7 +77,10 @@ export const holds = family(plans, async (world, { shortTerms, steps }) => {
       if (trace.count('short terms') === 6) stop.abort()
       if (shortTerms === 'throw') throw new Error(`${OWN}cannot connect`)
     }
-    await trace.outcome('outcome of the short terms', observer.election('short').lead(term, { rejoin: true, signal: stop.signal }))
+    await trace.outcome(
+      'outcome of the short terms',
+      observer.election('short').lead(term, { rejoin: true, signal: stop.signal }),
+    )
   }
   for (const [at, step] of steps.entries()) {
     now = at
@@ -90,14 +96,24 @@ export const holds = family(plans, async (world, { shortTerms, steps }) => {
       else pick(calls, step.which)?.abort()
     } else {
       const page = pages[step.page] as Page
-      if (step.kind === 'reconnect') page.disconnect(300)
+      if (step.kind === 'reconnect') {
+        page.disconnect(300)
+        await world.pause(SETTLE)
+        // Default holds end here, so that later steps do not depend on whether they have survived.
+        for (const [of, end] of [...holders].sort(([a], [b]) => a - b)) {
+          const held = steps[of] as Request
+          if (held.page !== step.page || held.lossPolicy !== null) continue
+          end()
+          await world.pause(SETTLE)
+        }
+      } else if (step.kind === 'outage') page.disconnect(0.7 * page.keeper.sessionTimeout)
       else if (step.kind === 'count') {
         await Promise.all(pages.map(({ keeper }) => keeper.locks.request('counter', () => keeper.counter('n').add(1))))
         await trace.outcome(`counter at ${at}`, page.keeper.counter('n').get())
       } else {
         if (step.kind === 'crash') crashed.add(page.keeper)
         await (step.kind === 'crash' ? page.crash() : page.keeper.close())
-        pages[step.page] = await world.open()
+        pages[step.page] = await open(step.page)
       }
     }
     await world.pause(12 * SETTLE)

@@ -14,7 +14,7 @@ const plans = fc.record({
   /** The job's `keepFor`, or null for the default of seven days. */
   keepForDays: oneOf(null, null, 0, 2),
   /** How the first visit leaves the job. */
-  state: oneOf('done', 'done', 'failed item', 'open item', 'incomplete'),
+  state: oneOf('done', 'done before its iterator', 'failed item', 'open item', 'incomplete'),
   size: between(4, 8),
   tasks: between(0, 5),
   daysAway: oneOf(0, 1, 8, 8, 40),
@@ -38,16 +38,17 @@ export const retention = family(plans, async (world, plan) => {
         return `row ${at} of visit ${visit}`
       },
     }))
-  async function* brokenDownload(): AsyncGenerator<number> {
-    yield* numbers(size - 2)
-    await time.sleep(SETTLE)
-    throw new Error(`${OWN}the download broke off`)
+  async function* download(): AsyncGenerator<number> {
+    yield* numbers(state === 'incomplete' ? size - 2 : size)
+    await time.sleep(4 * SETTLE)
+    if (state === 'incomplete') throw new Error(`${OWN}the download broke off`)
   }
 
   const first = await world.open()
   await first.queue.configure({ keep, keepFailed })
   await startWorker(first, 1)
-  const job = await first.queue.map('row', state === 'incomplete' ? brokenDownload() : numbers(size), options)
+  const isIterator = state === 'incomplete' || state === 'done before its iterator'
+  const job = await first.queue.map('row', isIterator ? download() : numbers(size), options)
   if (plan.hasDependent) await first.queue.add('sum', null, { id: 'sum', after: [job] })
   await trace.outcome('added', job.added)
   await world.pause(4 * SETTLE)

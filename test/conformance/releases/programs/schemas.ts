@@ -28,5 +28,8 @@ export const schemas = family(plans, async (world, { field, call, worker }) => {
     addAll: () => queue.addAll([{ name: 'remind', input }]),
     map: () => queue.map('remind', [input]),
   }
-  await trace.outcome('outcome', calls[call]().then((added) => added.result({ timeout: 2 * SETTLE })))
+  await trace.outcome(
+    'outcome',
+    calls[call]().then((added) => added.result({ timeout: 2 * SETTLE })),
+  )
 })

@@ -32,7 +32,7 @@ export const setups = family(plans, async (world, { trouble, place, isJob, size,
     infer: async (at: number, { setup }: TaskContext): Promise<string> => {
       const loading = setup(() => load(device, at))
       const model = await (trouble === 'caught' ? loading.catch(() => 'fallback') : loading)
-      trace.count(`runs of items.${at}`)
+      if (trouble !== 'password' || at > 0) trace.count(`runs of items.${at}`)
       if (trouble === 'phone and pause' && at === 0) worker.pause()
       await time.sleep(1000)
       return `${model} ${at}`
@@ -43,7 +43,8 @@ export const setups = family(plans, async (world, { trouble, place, isJob, size,
   const runTask = async (at: number): Promise<void> =>
     trace.outcome(`outcome of items.${at}`, (await queue.add('infer', at, options)).result())
   if (trouble === 'password') {
-    await runTask(0)
+    // Timing decides whether the first task gets the second one's model, so it is not observed.
+    await queue.add('infer', 0, options)
     return runTask(1)
   }
   const reading = isJob
