@@ -62,7 +62,9 @@ class Job {
   /** True if all items have ended, and every promised time has passed. */
   isExpired(now: number): boolean {
     const { head } = this
-    if (head !== null && Math.max(head.keptUntil, head.mtime + COLLECT_AFTER) > now) return false
+    if (head !== null && head.keptUntil > now) return false
+    // The dispatcher's own mark does not count as a recent change.
+    if (head?.head?.isReplaceable === false && head.mtime + COLLECT_AFTER > now) return false
     const partsUntil = this.endedAt === 0 ? 0 : this.endedAt + Math.max(this.keepFor, COLLECT_AFTER)
     return this.open === 0 && Math.max(partsUntil, this.heldUntil) <= now
   }
@@ -220,12 +222,15 @@ function actionFor(
   const { total, isCancelled, isReplaceable } = job.head.head
   const hasLostResults = missing === 'results' && total !== null && job.items < total && !isCancelled
   if (job.surplusDone.size === 0 && !hasLostResults && !isReplaceable) return null
+  const mayRecur = job.keepFor < KEEP_FOR_DEFAULT && !isReplaceable
   if (!job.isExpired(now) || isNeeded(job.head.id) || job.hasNeededPart(isNeeded)) {
+    // A recurring job frees its id `keepFor` after it was added, however long it has run.
+    if (mayRecur && total !== null && job.surplus.has(job.head.id) && !isNeeded(job.head.id)) return 'markReplaceable'
     // The head lacks `overIterator` if 0.7 or older wrote it, or if a collection began the job.
     return total === null && job.loses === 'nothing' && !job.overIterator ? 'readWriter' : null
   }
   const isWithinKeepFailed = [...job.failed].some(({ id }) => !job.surplus.has(id))
   if (!isWithinKeepFailed) return 'delete'
   // One failed item must not stop a recurring job.
-  return job.keepFor < KEEP_FOR_DEFAULT && !isReplaceable ? 'markReplaceable' : null
+  return mayRecur ? 'markReplaceable' : null
 }

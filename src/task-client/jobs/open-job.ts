@@ -22,8 +22,8 @@ import type { WriterLock } from './writer-lock.ts'
 
 /**
  * An incomplete job whose `keepFor` has passed, and that has no open item. It is only kept so that
- * it can be resumed, and a call with another first input replaces it. Or a job that is only kept
- * for its failed items, which any call replaces.
+ * it can be resumed, and a call with another first input replaces it. Or a job that the dispatcher
+ * has marked as replaceable, which any call replaces.
  */
 interface ExpiredJob extends Comparison {
   readonly key: JobKey
@@ -178,7 +178,7 @@ export class JobOpening implements Opening {
     const { head, progress } = tracker
     if (progress.open > 0) return null
     // The ledger of a replaceable job is left empty, because nothing of it is resumed.
-    if (!head.isReplaceable || progress.failed === 0) {
+    if (!head.isReplaceable) {
       if (head.total !== null || head.cancelled !== undefined) return null
       await ledger.read(client, tracker)
     }

@@ -150,6 +150,15 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
     expect(await stored()).toEqual([false, 0])
   })
 
+  test('a recurring job starts again keepFor after it was added, and is readable until then', async () => {
+    const first = await map(['slow'], { keepFor: DAY })
+    await tabs.visitAfter(0.8)
+    await openGate()
+    await tabs.visitAfter(0.3)
+    expect(await tabs.until(first.result())).toEqual(['slow'])
+    expect(await tabs.until((await map([7], { keepFor: DAY })).result())).toEqual([7])
+  })
+
   test('a recurring job starts again although a failed item has kept it', async () => {
     await map(['file', 'bad'], { keepFor: DAY, shared: photo() })
     await tabs.visitAfter(0.9)
