@@ -86,7 +86,7 @@ test('a loop ends without an error if the job is deleted right after its last re
   await tabs.pass(1000)
   const getChildren = here.tab.client.getChildren.bind(here.tab.client)
   vi.spyOn(here.tab.client, 'getChildren').mockImplementation((...given) =>
-    sleep(5000).then(() => getChildren(...given)),
+    sleep(15_000).then(() => getChildren(...given)),
   )
   expect([await tabs.until(reading), await tabs.until(here.queue.job('j'))]).toEqual([[0], null])
 })
