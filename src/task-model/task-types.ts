@@ -517,7 +517,7 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
    * error on, the task returns to the queue without using a retry, and the worker loads again after
    * a backoff. Attempts fail only once the load has failed for 30 s at every worker, or with
    * `NonRetryable`. A device that has completed no item of a job fails none once another device has
-   * completed one. Outside a job, a task gets only the error of its own `load`.
+   * completed one. Outside a job, a task fails only with the error of its own `load`.
    * @param release - Frees the value when the job has ended or four newer jobs have displaced it,
    * but never while a handler uses it. A Web Worker that is terminated does not call it.
    * @throws `KeeperError` with `Timeout` if `load` takes longer than `options.timeout`.

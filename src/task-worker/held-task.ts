@@ -6,7 +6,6 @@
  * the failures in memory, and starts the next attempt itself.
  */
 import { EMPTY, fromUtf8 } from '../base/bytes.ts'
-import { after } from '../recipes/deadline.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 import { dispatcherTime, pauseLeft } from '../task-client/dispatcher-time.ts'
 import { QueueFacts } from '../task-client/task-report.ts'
@@ -63,9 +62,10 @@ export async function permissionToHold(
   const config = readConfig(root?.data ?? null)
   const { paused, rate, concurrency } = config
   const group = limitsOf(config, record.group)
-  // Only the dispatcher can count starts, and a held lease would use up the queue's concurrency.
+  // Only the dispatcher can count starts, and a held lease would use up a limit on concurrency.
   // The loss of this page must not fail a task that only waits.
-  if (rate || group.rate || concurrency || record.crashes >= record.maxCrashes) return 'return'
+  const isLimited = rate || group.rate || concurrency || (group.concurrency && !group.ordered)
+  if (isLimited || record.crashes >= record.maxCrashes) return 'return'
   if (paused || concurrency === 0 || group.concurrency === 0) return 'paused'
   return (await pauseLeft(root, () => dispatcherTime(context, paths))) > 0 ? 'paused' : 'run'
 }
@@ -83,10 +83,16 @@ export class HeldTask {
     this.#clock = clock
     this.record = record
     let withdraw = (): void => undefined
-    const cancel = after(clock, Math.round(OFFER_AFTER * 2 ** (slots.heldBytes / DOUBLING_BYTES)), () => {
-      withdraw = slots.offerExtra()
-    })
-    const release = slots.hold(record.value.bytes.length + RETURN_BYTES)
+    const since = clock.now()
+    const bytes = record.value.bytes.length + RETURN_BYTES
+    // The delay shrinks again when other held tasks end.
+    const look = (): void => {
+      const waited = clock.now() - since
+      if (waited >= OFFER_AFTER * 2 ** ((slots.heldBytes - bytes) / DOUBLING_BYTES)) withdraw = slots.offerExtra()
+      else cancel = clock.after(OFFER_AFTER, look)
+    }
+    let cancel = clock.after(OFFER_AFTER, look)
+    const release = slots.hold(bytes)
     this.release = () => {
       cancel()
       withdraw()

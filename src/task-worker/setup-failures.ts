@@ -9,6 +9,9 @@ export const SETUP_PATIENCE = 30_000
  */
 const FORGET_AFTER = 600_000
 
+/** After so many failed runs in one edition, the cause is unlikely to be a task's input. */
+const OUTAGE_RUNS = 3
+
 /** The run in which a setup has failed. */
 export interface SetupRun {
   /** Identifies the job and the handler. */
@@ -34,6 +37,8 @@ interface Failing {
   /** The first run that failed in the latest edition, and when it did so. */
   readonly run: SetupRun
   readonly failedAt: number
+  /** The number of runs that have failed in that edition. */
+  runs: number
 }
 
 const idOf = ({ scope }: SetupRun, key: string): string => `${scope}\n${key}`
@@ -50,13 +55,23 @@ export class SetupFailures {
     const id = idOf(run, key)
     let failing = this.#all.get(id)
     if (failing === undefined || run.edition > failing.run.edition) {
-      failing = { since: failing?.since ?? now, run, failedAt: now }
+      failing = { since: failing?.since ?? now, run, failedAt: now, runs: 0 }
       this.#all.delete(id)
       this.#all.set(id, failing)
     }
+    failing.runs++
     const { since, run: first, failedAt } = failing
     const isCurrent = first === run || (run.queuedZxid < first.leaseZxid && now - failedAt < SETUP_PATIENCE)
     return { age: now - since, isLasting: first.beganAt - since >= SETUP_PATIENCE, isCurrent }
+  }
+
+  /** True if a setup of this scope fails for every task, and is not lasting yet. */
+  isInOutage({ scope, edition }: SetupRun): boolean {
+    for (const { run, runs, since } of this.#all.values()) {
+      const isCurrent = run.scope === scope && run.edition === edition
+      if (isCurrent && runs >= OUTAGE_RUNS && run.beganAt - since < SETUP_PATIENCE) return true
+    }
+    return false
   }
 
   has(run: SetupRun, key: string): boolean {

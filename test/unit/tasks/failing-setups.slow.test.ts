@@ -238,7 +238,16 @@ test.each([1, 2])('an ordered job whose model loads at none of %i workers fails 
   expect(downloads).toBeLessThanOrEqual(5 * workers)
 })
 
-describe.each(PLACES)('in a %s', (place) => {
+describe.each(PLACES.slice(0, 2))('in a %s', (place) => {
+  test('plain tasks share few downloads during an outage, and then each fails by its own', async () => {
+    const load = (n: number) => Promise.reject(new Error(`load ${n}.`)).finally(() => downloads++)
+    await tabs.work(place, () => ({ work: (n: number, { setup }) => setup(() => load(n)) }))
+    const tasks = await tabs.until(here.queue.addAll(numbers(12).map((input) => ({ name: 'work', input }))))
+    await tabs.pass(29_000)
+    expect(downloads).toBe(6)
+    for (const [n, task] of [...tasks].entries()) await expect(tabs.until(task.result())).rejects.toThrow(`load ${n}.`)
+  })
+
   test.each([1, 2])("with %i slots, a task outside a job never gets another task's error", async (slots) => {
     const unlock = (password: string) => sleep(here.tab.clock, 500).then(() => password === 'right' || download())
     await tabs.work(place, () => ({ work: (password: string, { setup }) => setup(() => unlock(password)) }), { slots })

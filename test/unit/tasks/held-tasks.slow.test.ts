@@ -114,6 +114,7 @@ test('close() stores its failures and the rest of its delay', async () => {
 test.each<[string, () => Promise<unknown>]>([
   ['there is room', async () => (room = 'ample')],
   ['the queue gets a rate', () => tabs.until(here.queue.configure({ rate: { limit: 1, per: 60_000 } }))],
+  ['its group gets a concurrency', () => tabs.until(here.queue.configure({ eachGroup: { concurrency: 1 } }))],
   ['a dispatcher of 0.7 takes over', () => tabs.dispatch({ depose: true }, 10_000, false, RELEASE_0_7)],
   [
     'another device can run it',
@@ -140,4 +141,22 @@ test('a worker writes a refused offer again', async () => {
   await tabs.pass(12_000)
   room = 'ample'
   expect(await tabs.until((await add('a')).result())).toBe('a')
+})
+
+test('during a long backoff it returns as soon as there is room, so that runNow() works', async () => {
+  const task = await add('bad', { retry: { max: 1, backoff: 600_000 } })
+  await tabs.pass(1000)
+  room = 'ample'
+  problem = null
+  await tabs.pass(3000)
+  expect(await tabs.until(task.runNow())).toBe(true)
+  expect(await tabs.until(task.result())).toBe('bad')
+})
+
+test('during a long backoff it makes way for a newer duplicate in its ordered group', async () => {
+  await tabs.until(here.queue.configure({ eachGroup: { ordered: true } }))
+  const options = { dedup: { key: 'k', mode: 'debounce' }, delay: 1, retry: { max: 1, backoff: 600_000 } } as const
+  await add('bad', options)
+  await tabs.pass(1000)
+  expect(await tabs.until((await add('newer', options)).result(), 5000)).toBe('newer')
 })
