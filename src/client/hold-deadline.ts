@@ -24,7 +24,7 @@ const CATCH_UP_MS = 250
 /**
  * Ends the holds of one session that have the default loss policy, before the session can expire.
  * The replica decides when, because a page's timers may be throttled. A timer here covers the time
- * in which the replica is restarting or stuck. base/hold-timeouts.ts has the limits.
+ * without a connection, when no replica may run. base/hold-timeouts.ts has the limits.
  */
 export class HoldDeadline {
   /** True from the end of the holds until a `sync` has succeeded. No hold may open meanwhile. */

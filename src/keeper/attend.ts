@@ -26,7 +26,9 @@ export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: st
   if (options.host !== undefined) return
   if (options.preload === undefined) loadAllAhead(options)
   // Every page that is frozen needs a new worker afterwards, and may be offline by then.
-  else whenOnline(() => keepWorkerScript().catch(swallow()))
+  else keepScript()
+  // Leaving the page may have interrupted that.
+  globalThis.addEventListener?.('pageshow', keepScript)
   if (persist !== false && role !== 'client' && server === undefined) void keepStorage(persist === true)
   endWhenForgotten(keeper, options, (why) => {
     keeper.dispatchEvent(keeperEvent('notice', why))
@@ -36,6 +38,8 @@ export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: st
     setTimeout(() => backgroundChunk().then(({ resumeForgetting }) => resumeForgetting(), swallow()), RESUME_AFTER)
   })
 }
+
+const keepScript = (): void => whenOnline(() => void keepWorkerScript().catch(swallow()))
 
 /** Prefetches every feature: the code that notices may need now, and the rest when idle. */
 function loadAllAhead(options: CheckedOptions): void {

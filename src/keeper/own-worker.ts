@@ -1,3 +1,4 @@
+import { hasCode } from '../base/errors.ts'
 import { loadChunk } from './lazy.ts'
 import { WorkerUnreachable } from './tab/worker-host.ts'
 import { fromFile, type MakeWorker, workerFile } from './worker-file.ts'
@@ -14,6 +15,12 @@ let make: MakeWorker = fromFile
  * because browsers do not run cross-origin workers.
  */
 export async function withOwnWorker<T>(start: (make: MakeWorker) => Promise<T>): Promise<T> {
+  try {
+    if (workerFile.prefersCopy && workerFile.fromCopy !== null) return await start(workerFile.fromCopy)
+  } catch (error) {
+    if (!(error instanceof WorkerUnreachable || hasCode(error, 'UpdateNeeded'))) throw error
+    workerFile.fromCopy = null
+  }
   try {
     const started = await start(make)
     workerFile.isInUse = make === fromFile

@@ -11,7 +11,12 @@ export const workerFile: {
   isInUse: boolean
   /** Creates the worker from a copy in memory. Null until `keepWorkerScript` has one. */
   fromCopy: MakeWorker | null
-} = { isInUse: false, fromCopy: null }
+  /**
+   * True if the copy is tried first. After a freeze, the network may hang, or the file may be that
+   * of another release.
+   */
+  prefersCopy: boolean
+} = { isInUse: false, prefersCopy: false, fromCopy: null }
 
 /**
  * Keeps a copy of the worker's file, usually from the HTTP cache. The worker restarts after a

@@ -41,7 +41,8 @@ export class LockLostError extends Error {
  * Without a policy, a hold survives a short interruption, such as a change of the ensemble's
  * leader. Its signal aborts about half a session timeout after the last contact, before the session
  * can expire. It aborts immediately if the session timeout is 5 s or less, with the role `client`,
- * with the option `server`, and in a test ensemble.
+ * with the option `server`, and in a test ensemble. It can be late if a link had stalled in one
+ * direction before the lock was granted, so protect your writes with `guard()` in any case.
  */
 export type LossPolicy = 'suspended' | 'lost'
 

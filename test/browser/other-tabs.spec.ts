@@ -102,6 +102,22 @@ for (const release of ['this release', '0.7'] as const) {
   })
 }
 
+test('a crashed sibling leaves a lone page, but a cleared localStorage does not', async () => {
+  const [tab, sibling] = [await open(), await open()]
+  await hold(tab)
+  await pause(1000)
+  await sibling.crash()
+  await tab.page.waitForFunction(() => Object.values(localStorage).includes('crashed'), { polling: 50 })
+  await pause(2000)
+  await tab.freeze()
+  expect(await resume(tab)).toEqual({ live: ['default', 'lost'], write: 'done' })
+  await count(await open())
+  await pause(1000)
+  await tab.page.evaluate(() => localStorage.clear())
+  await tab.freeze()
+  expect(await resume(tab)).toEqual({ live: ['lost'], write: 'done' })
+})
+
 test('two of three voters freeze: the third gets their locks, and they return with new sessions', async () => {
   const tabs = [await open(6000), await open(), await open()] as const
   const [holder, other, visible] = tabs

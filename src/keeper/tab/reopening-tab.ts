@@ -14,6 +14,7 @@ import type { Invitation } from '../joining/invitation-text.ts'
 import { loadChunk } from '../lazy.ts'
 import { whenOnline } from '../load-ahead.ts'
 import { pageClock, wait } from '../page/clock.ts'
+import { workerFile } from '../worker-file.ts'
 import { marksOfOthers } from './session-marks.ts'
 import type { Tab, TabListener } from './tab.ts'
 import { noticeCode } from './worker-host.ts'
@@ -248,7 +249,7 @@ export class ReopeningTab implements Backend {
     const timesOutAt = Date.now() + this.#sessionTimeout
     const others = marksOfOthers(this.ensembleId)
     session?.mark(timesOutAt)
-    const isAlone = session?.isMarked && tab.isIndispensable && others.every(([, mark]) => mark !== 'open')
+    const isAlone = session?.isMarked && tab.isAlone && others.every(([, mark]) => mark !== 'open')
     const resumed = before('resume', () => {
       const hasStoodStill = isAlone && !session.wasEnded && marksOfOthers(this.ensembleId).join() === others.join()
       if (session?.wasEnded || (!hasStoodStill && Date.now() >= timesOutAt)) this.#endSession()
@@ -263,10 +264,15 @@ export class ReopeningTab implements Backend {
     tab.freeze()
   }
 
-  /** Starts a replica after a freeze. The first attempt needs no lazy chunk. */
+  /** Starts a replica after a freeze. The first two attempts need no lazy chunk. */
   async #resume(): Promise<void> {
+    workerFile.prefersCopy = true
     try {
-      await this.#start(true)
+      await this.#start(true).catch(async (error: unknown) => {
+        if (!hasCode(error, 'StorageFailed')) throw error
+        await wait(NOTICED_MS)
+        await this.#start(true)
+      })
     } catch (error) {
       // Without a usable copy of the worker's script, the page has to wait for the network.
       if (hasCode(error, 'WorkerFailed', 'UpdateNeeded'))

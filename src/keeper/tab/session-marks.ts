@@ -10,12 +10,13 @@ import type { FormerSession } from '../../replica/service/service-api.ts'
  */
 
 /**
- * - `open`: the page runs, or has crashed.
+ * - `open`: the page runs, or has crashed unnoticed.
+ * - `crashed`: another page has seen the session's lock become free without a goodbye.
  * - `left`: the page is closing gracefully, and is notifying the other members itself.
  * - `ending`: the page has left, and another one has begun to end its session.
  * - A number: the page is frozen, and its session times out then, in milliseconds since 1970.
  */
-export type SessionMark = 'open' | 'left' | 'ending' | number
+export type SessionMark = 'open' | 'crashed' | 'left' | 'ending' | number
 
 /**
  * The lock names of this page's own sessions. The page must not end these sessions even if their
@@ -40,6 +41,11 @@ export function markEnding(locks: readonly string[]): void {
   for (const lock of locks) if (markOf(lock) === 'left') inStorage((storage) => storage.setItem(lock, 'ending'))
 }
 
+/** Records that the page of this session no longer runs, unless it has recorded that itself. */
+export function markCrashed(lock: string): void {
+  if (markOf(lock) === 'open') inStorage((storage) => storage.setItem(lock, 'crashed'))
+}
+
 /** Removes the records of sessions that have ended. */
 export function forgetSessions(locks: readonly string[]): void {
   for (const lock of locks) own.delete(lock)
@@ -53,7 +59,7 @@ export function forgetSessions(locks: readonly string[]): void {
  * open.
  */
 export const sessionsOfOthers = (): readonly FormerSession[] =>
-  locksOfOthers().map((lock) => ({ lock, left: markOf(lock) !== 'open' }))
+  locksOfOthers().map((lock) => ({ lock, left: !['open', 'crashed'].includes(markOf(lock) ?? '') }))
 
 /** Returns the ids and marks of the other pages' sessions in this ensemble, sorted by id. */
 export function marksOfOthers(ensemble: EnsembleId): readonly (readonly [string, string | null])[] {

@@ -26,7 +26,7 @@ import { FrozenSessions } from './frozen-sessions.ts'
 import { HeldSession } from './held-session.ts'
 import { LastState } from './last-state.ts'
 import { watchLock } from './page-locks.ts'
-import { forgetSessions, markEnding } from './session-marks.ts'
+import { forgetSessions, markCrashed, markEnding } from './session-marks.ts'
 import { noticeCode, type WorkerHost } from './worker-host.ts'
 
 /** Receives the events that a keeper emits to the application. */
@@ -183,8 +183,9 @@ export class Tab implements Backend {
     return this.#why
   }
 
-  /** True unless other devices can continue without this browser. */
-  get isIndispensable(): boolean {
+  /** True if no other tab is linked, and no other device can continue without this browser. */
+  get isAlone(): boolean {
+    if (this.#hasSibling) return false
     const state = this.#state.now
     return !this.#signaling.acrossBrowsers || (state?.role === 'leading' && state.voters.join() === this.id)
   }
@@ -465,6 +466,8 @@ export class Tab implements Backend {
         if (event.state.serving) void this.#serveThinClients()
         return this.#listener.ensemble({ role, leader, voters, epoch: epoch.current })
       }
+      case 'sessionFreed':
+        return markCrashed(event.lock)
       case 'linkClosed':
       case 'lockFreed':
         return this.#frozenSessions.lookSoon()

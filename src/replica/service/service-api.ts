@@ -288,6 +288,8 @@ export type WorkerEvent =
    * may soon expire, so that its holds must abort.
    */
   | { readonly kind: 'confirmed'; readonly at: number | null }
+  /** Another page of this browser has released the lock of its session. */
+  | { readonly kind: 'sessionFreed'; readonly lock: string }
   | { readonly kind: 'changed'; readonly state: Parameters<ReplicaListener['changed']>[0] }
   | {
       readonly kind: 'notice'

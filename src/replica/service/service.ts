@@ -2,7 +2,7 @@ import { BUILD } from '../../base/build.ts'
 import { SESSION_GOODBYE_WAIT_MS } from '../../base/closing-timeouts.ts'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
-import { type ReplicaId, type SessionId, sessionFromHex } from '../../base/ids.ts'
+import { type ReplicaId, type SessionId, sessionFromHex, sessionToHex } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
 import type { LinkBinding } from '../../base/link.ts'
 import { sessionLock } from '../../base/liveness-locks.ts'
@@ -320,7 +320,10 @@ export class Service implements ReplicaService {
       died: (holder) => {
         if (holder.kind === 'session') {
           // A page that closed gracefully frees its lock too, so give its goodbye time to arrive.
-          after(platform, SESSION_GOODBYE_WAIT_MS, () => deadSessions.add(holder.session, 'crashed'))
+          after(platform, SESSION_GOODBYE_WAIT_MS, () => {
+            deadSessions.add(holder.session, 'crashed')
+            this.#post({ kind: 'sessionFreed', lock: sessionLock(ensemble, sessionToHex(holder.session)) })
+          })
           return
         }
         replica.peerGone(holder.replica, 'died')
