@@ -174,11 +174,12 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     void holdOwnLock(keeper)
     void insist('worker', () =>
       keeper.queue('work').worker({
-        work: async (_: unknown, { id, alsoCommit }) => {
-          await fetch('elsewhere.html').then(
+        work: async (_: unknown, { id, signal, alsoCommit }) => {
+          const fetched = fetch('elsewhere.html', { signal }).then(
             (response) => response.text(),
             () => undefined,
           )
+          await Promise.race([fetched, untilAborted(signal)])
           alsoCommit([{ op: 'create', path: `/completions/${id}`, mode: 'persistentSequential' }])
         },
       }),
