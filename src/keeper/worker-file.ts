@@ -1,4 +1,9 @@
 // The file of the replica's worker, and the copy of it that outlives a deployment.
+import { swallow } from '../base/debug.ts'
+import { wait } from './page/clock.ts'
+
+/** Browsers freeze a page after it has been hidden for a minute or more. */
+const PROBE_EVERY_MS = 10_000
 
 export type MakeWorker = () => Worker
 
@@ -16,6 +21,8 @@ export const workerFile: {
    * of another release.
    */
   prefersCopy: boolean
+  /** True if the copy could not be fetched, or if the page's policy forbids running it. */
+  lacksCopy?: boolean
 } = { isInUse: false, prefersCopy: false, fromCopy: null }
 
 /**
@@ -29,11 +36,29 @@ export async function keepWorkerScript(): Promise<void> {
   // A running request would keep the page out of the back/forward cache.
   const left = new AbortController()
   addEventListener('pagehide', () => left.abort(), { once: true })
-  const script = await (await fetch(url, { cache: 'force-cache', signal: left.signal })).blob()
+  const script = await fetch(url, { cache: 'force-cache', signal: left.signal })
+    .then((response) => response.blob())
+    .catch(swallow(new Blob()))
   // Many hosts answer a path that is gone with the application's first page.
-  if (!script.type.includes('javascript')) return
+  workerFile.lacksCopy = !script.type.includes('javascript')
+  if (workerFile.lacksCopy) return
   const copy = URL.createObjectURL(script)
   workerFile.fromCopy = () => new Worker(copy, options)
+  workerFile.lacksCopy = await refusesBlobWorkers().catch(swallow(true))
+}
+
+/**
+ * Tries a worker from a Blob once the page is hidden, and so may be frozen soon. An earlier try
+ * would make every visit report a violation of a policy that forbids such workers.
+ */
+async function refusesBlobWorkers(): Promise<boolean> {
+  do await wait(PROBE_EVERY_MS)
+  while (!document.hidden)
+  return new Promise((resolve) => {
+    const probe = new Worker(URL.createObjectURL(new Blob(['postMessage(0);close()'])))
+    probe.onmessage = () => resolve(false)
+    probe.onerror = () => resolve(true)
+  })
 }
 
 /**

@@ -87,6 +87,25 @@ test('a lone page keeps its session and its holds through a long freeze, offline
   expect(await liveHolds(tab)).toEqual(['default', 'lost'])
 })
 
+for (const cause of ['the option `worker`', 'a policy without blob:'])
+  test(`with ${cause}, a frozen page keeps its worker, and continues offline`, async () => {
+    const tab = await puppets.open()
+    await tab.page.evaluate(async (hasOwnWorker) => {
+      const policy = { httpEquiv: 'Content-Security-Policy', content: "worker-src 'self'" }
+      document.head.append(Object.assign(document.createElement('meta'), policy))
+      const own = { worker: () => new Worker('/workers/replica.ts', { type: 'module' }) }
+      window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'tabs', ...(hasOwnWorker ? own : {}) })
+      if (hasOwnWorker) return
+      Object.defineProperty(document, 'hidden', { value: true })
+      await new Promise((resolve) => addEventListener('securitypolicyviolation', resolve))
+    }, cause.includes('option'))
+    await hold(tab)
+    await tab.page.setCacheEnabled(false)
+    await tab.page.setOfflineMode(true)
+    await tab.freeze()
+    expect(await resume(tab)).toEqual({ live: ['default', 'suspended', 'lost'], write: 'done' })
+  })
+
 for (const release of ['this release', '0.7'] as const) {
   test(`a tab of ${release} opens beside a frozen one, whose default holds abort before it resumes`, async () => {
     const frozen = await open()

@@ -92,6 +92,13 @@ export class ReopeningTab implements Backend {
     this.#open = open
     this.#notice = notice
     this.#attend(tab)
+  }
+
+  /**
+   * Gives up the replica whenever the page is frozen. A page without a copy of the worker's script
+   * keeps its replica, because it could not start another one offline or after a deployment.
+   */
+  releaseOnFreeze(): void {
     // A listener that is added while the event is captured runs after all others. So task workers
     // and the application can still write in theirs.
     const freezeLast = (): void => document.addEventListener('freeze', this.#frozen, { once: true })
@@ -244,7 +251,7 @@ export class ReopeningTab implements Backend {
   readonly #frozen = (): void => {
     const tab = this.#tab
     const isRunning = tab.failure === null
-    if (this.#isCached || (!isRunning && this.#away === null)) return
+    if (this.#isCached || workerFile.lacksCopy || (!isRunning && this.#away === null)) return
     const session = this.#session === null || this.#over.signal.aborted ? null : tab.session
     const timesOutAt = Date.now() + this.#sessionTimeout
     const others = marksOfOthers(this.ensembleId)
