@@ -7,6 +7,24 @@ import { minify } from 'terser'
 /** The page calls the methods of this class by their names. */
 const EXPOSED_CLASS = 'Service'
 
+/**
+ * The bundle begins with these modules and their imports. That keeps related code together, which
+ * matters because gzip finds repetitions only within 32 KiB.
+ */
+const FIRST_IMPORTS = [
+  'comlink',
+  'idb',
+  'croner',
+  '@noble/hashes/legacy.js',
+  '../src/sessions/server.ts',
+  '../src/client/client.ts',
+  '../src/task-dispatcher/leaders-dispatcher.ts',
+  '../src/files/replica-files.ts',
+  '../src/files/browser-store.ts',
+  '../src/storage/claim.ts',
+  '../src/zab/step.ts',
+]
+
 const nameOf = (key: ESTree.Node): string => (key.type === 'Identifier' ? key.name : '')
 
 /**
@@ -45,6 +63,11 @@ export function internalMethods(code: string): readonly string[] {
 /** Other workers stay as they are, because the bytes of `exchange.js` join the releases. */
 export const shrinkWorker: Plugin = {
   name: 'tabkeeper:shrink-worker',
+  transform: {
+    filter: { id: /workers\/replica\.ts$/ },
+    // The imports share the first line, so that the source map stays valid.
+    handler: (code) => ({ code: FIRST_IMPORTS.map((name) => `import '${name}';`).join('') + code, map: null }),
+  },
   async renderChunk(source, { name }) {
     if (name !== 'replica') return null
     const { code, map } = await minify(source, {
