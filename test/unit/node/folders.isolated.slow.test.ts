@@ -181,10 +181,15 @@ describe.each(RELEASES)('a folder of release %s opens whole, where it is', (rele
     writeForeign(top, ['notes.txt'])
     cpSync(top, copy, { recursive: true })
     for (const name of databases) await compact(join(top, name))
+    // Since 0.7, a new store has a marker, and may be in a subfolder. Opening must add neither.
+    const ownEntries = (path: string): string[] =>
+      readdirSync(path, { recursive: true, encoding: 'utf8' }).filter((name) =>
+        /(tabkeeper-|\.saved-)[^/]*$/.test(name),
+      )
     for (const path of [copy, top]) {
+      const before = ownEntries(path)
       await check(path)
-      const names = readdirSync(path, { recursive: true, encoding: 'utf8' })
-      expect(names.filter((name) => /tabkeeper-|\.saved-/.test(name))).toEqual([])
+      expect(ownEntries(path)).toEqual(before)
     }
     expect(warnings).not.toHaveBeenCalled()
   }
