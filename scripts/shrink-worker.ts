@@ -38,18 +38,29 @@ export function internalMethods(code: string): readonly string[] {
   const callees = new Set<ESTree.Node>()
   let hasExposedClass = false
   new Visitor({
-    MethodDefinition: ({ kind, key }) => void (kind === 'method' ? methods : kept).add(nameOf(key)),
-    CallExpression: ({ callee }) => void callees.add(callee),
+    MethodDefinition({ kind, key }) {
+      if (kind === 'method') methods.add(nameOf(key))
+      else kept.add(nameOf(key))
+    },
+    CallExpression({ callee }) {
+      callees.add(callee)
+    },
     MemberExpression(node) {
       if (!callees.has(node)) kept.add(nameOf(node.property))
     },
     Property({ key, value }) {
       if (!value.type.endsWith('FunctionExpression')) kept.add(nameOf(key))
     },
-    PropertyDefinition: ({ key }) => void kept.add(nameOf(key)),
+    PropertyDefinition({ key }) {
+      kept.add(nameOf(key))
+    },
     // A string may be used as a computed key.
-    Literal: ({ value }) => void kept.add(value),
-    TemplateElement: ({ value }) => void kept.add(value.cooked),
+    Literal({ value }) {
+      kept.add(value)
+    },
+    TemplateElement({ value }) {
+      kept.add(value.cooked)
+    },
     VariableDeclarator({ id, init }) {
       if (nameOf(id) !== EXPOSED_CLASS || init?.type !== 'ClassExpression') return
       hasExposedClass = true
