@@ -447,7 +447,8 @@ export interface KeeperOpenOptions {
   readonly iceTransportPolicy?: 'all' | 'relay'
   /**
    * Creates the replica's Web Worker. Use it if the library's own `new Worker(new URL(…))` fails
-   * with your bundler or Content-Security-Policy.
+   * with your bundler or Content-Security-Policy. Unless it is `inlineWorker`, the page keeps its
+   * replica while it is frozen, so other tabs may have to wait for it.
    */
   readonly worker?: () => Worker
   /**

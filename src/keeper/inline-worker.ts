@@ -14,3 +14,6 @@ export function inlineWorker(): Worker {
   worker.addEventListener('message', () => URL.revokeObjectURL(url), { once: true })
   return worker
 }
+
+// This mark tells a keeper that it can restart the worker without the network.
+Object.assign(inlineWorker, { isInline: true })

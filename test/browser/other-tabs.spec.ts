@@ -106,6 +106,18 @@ for (const cause of ['the option `worker`', 'a policy without blob:'])
     expect(await resume(tab)).toEqual({ live: ['default', 'suspended', 'lost'], write: 'done' })
   })
 
+test('a frozen page that keeps its worker beside another tab aborts its default holds before it resumes', async () => {
+  await open()
+  const tab = await puppets.open()
+  await tab.page.evaluate(async (sessionTimeout) => {
+    const worker = (): Worker => new Worker('/workers/replica.ts', { type: 'module' })
+    window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'tabs', sessionTimeout, worker })
+  }, LONG)
+  await hold(tab)
+  await tab.freeze()
+  expect(await resume(tab)).toEqual({ live: ['suspended', 'lost'], write: 'done' })
+})
+
 for (const release of ['this release', '0.7'] as const) {
   test(`a tab of ${release} opens beside a frozen one, whose default holds abort before it resumes`, async () => {
     const frozen = await open()

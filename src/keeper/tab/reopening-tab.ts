@@ -98,10 +98,11 @@ export class ReopeningTab implements Backend {
    * Gives up the replica whenever the page is frozen. A page without a copy of the worker's script
    * keeps its replica, because it could not start another one offline or after a deployment.
    */
-  releaseOnFreeze(): void {
+  handleFreezes({ hasOwnScript }: { readonly hasOwnScript: boolean }): void {
+    const frozen = (): void => this.#frozen({ keepsReplica: hasOwnScript || workerFile.lacksCopy === true })
     // A listener that is added while the event is captured runs after all others. So task workers
     // and the application can still write in theirs.
-    const freezeLast = (): void => document.addEventListener('freeze', this.#frozen, { once: true })
+    const freezeLast = (): void => document.addEventListener('freeze', frozen, { once: true })
     globalThis.addEventListener?.('freeze', freezeLast, { capture: true, signal: this.#closed.signal })
   }
 
@@ -248,10 +249,15 @@ export class ReopeningTab implements Backend {
    * default holds survive only if the ensemble has stood still meanwhile: no other device can
    * continue without this browser, and the records of its sessions show that no other page has run.
    */
-  readonly #frozen = (): void => {
+  #frozen({ keepsReplica }: { readonly keepsReplica: boolean }): void {
     const tab = this.#tab
     const isRunning = tab.failure === null
-    if (this.#isCached || workerFile.lacksCopy || (!isRunning && this.#away === null)) return
+    if (this.#isCached || (!isRunning && this.#away === null)) return
+    if (keepsReplica) {
+      // No other page can continue without a lone replica that keeps its locks.
+      if (!tab.isAlone) void before('resume', () => this.sessionHost.deadline?.expire())
+      return
+    }
     const session = this.#session === null || this.#over.signal.aborted ? null : tab.session
     const timesOutAt = Date.now() + this.#sessionTimeout
     const others = marksOfOthers(this.ensembleId)
