@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { WebSocketServer } from 'ws'
+import { transformSync } from 'rolldown/utils'
 import { blocksOf } from '../fixtures/documents.ts'
 import { run, start } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
@@ -11,6 +12,9 @@ const [TOKEN = '', CONNECTION = '', PAGES = '', HOT = ''] = blocksOf(
   'docs/guides/tabs.md',
   4,
 )
+
+const withoutTypes = (code: string): string =>
+  transformSync('example.ts', code).code.replace('"tabkeeper"', "'tabkeeper'")
 
 test('tabs without SharedWorker and WebRTC renew a token once, while another one closes', async ({ context, tabs }) => {
   await context.addInitScript('delete window.SharedWorker; delete window.RTCPeerConnection')
@@ -27,7 +31,7 @@ test('tabs without SharedWorker and WebRTC renew a token once, while another one
     await closed
     await route.fulfill({ json: { access: 'new', refresh: 'second', expiresAt: Date.now() + 3_600_000 } })
   })
-  const printed = Promise.all(pages.map((page) => run(page, TOKEN)))
+  const printed = Promise.all(pages.map((page) => run(page, withoutTypes(TOKEN))))
   await expect.poll(() => idle.evaluate(async () => (await window.keeper.locks.query('tokens')).pending.length)).toBe(1)
   await idle.close()
   expect(await printed).toEqual([['new'], ['new']])
@@ -39,7 +43,7 @@ test('one tab owns the connection, another takes it over, and reconnects with a 
   await once(feed, 'listening')
   let connections = 0
   feed.on('connection', (socket) => socket.send(`price ${++connections}`))
-  const program = CONNECTION.replace('wss://example.com', `ws://127.0.0.1:${(feed.address() as AddressInfo).port}`)
+  const program = withoutTypes(CONNECTION).replace('wss://example.com', `ws://127.0.0.1:${(feed.address() as AddressInfo).port}`)
   const shows = (page: Page, text: string) => expect.poll(() => page.evaluate(() => window.printed)).toContain(text)
   const [first, second] = (await tabs(2)) as [Page, Page]
   try {

@@ -21,7 +21,10 @@ beforeAll(async () => {
     ...suite.specs,
     ...(suite.suites ?? []).flatMap(specsOf),
   ]
-  specs = (JSON.parse(stdout) as JSONReport).suites.flatMap(specsOf)
+  // A test that a helper declares belongs to the file that has called the helper.
+  specs = (JSON.parse(stdout) as JSONReport).suites.flatMap((suite) =>
+    specsOf(suite).map((spec) => ({ ...spec, file: suite.file })),
+  )
 }, 600_000)
 
 /** True if the stage, or another shard of it, runs this browser test. */
