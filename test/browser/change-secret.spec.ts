@@ -50,7 +50,9 @@ const isTold = (page: Page, remedy = 'new secret or a new link') =>
     .toMatch(new RegExp(`^closed.*SecretChanged: .*${remedy}`))
 
 for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
-  test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, async ({ browsers, host }) => {
+  test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, {
+    tag: store === 'leveldb' ? [] : ['@slow'],
+  }, async ({ browsers, host }) => {
     const server = await host(store)
     const signaling = [server.url]
     const [owner, thief, stranger, friend] = (await browsers(4)) as [Page, Page, Page, Page]

@@ -24,7 +24,7 @@ test('a guest holds a Web Lock until it ends, so that its hidden tab is not froz
   await expect.poll(held).toEqual([])
 })
 
-test('a guest of 0.5 does the items beside a large and a refused one', async ({ browsers, servers }) => {
+test('a guest of 0.5 does the items beside a large and a refused one @slow', async ({ browsers, servers }) => {
   const [member, guest] = (await browsers(2)) as [Page, Page]
   const link = await serve(member, await servers.signal())
   await (await loadRelease(guest, '0.5')).evaluate(async (text) => {

@@ -101,7 +101,10 @@ test('a link expires for a connected guest and for a new one', async ({ browsers
   expect(await work(link)).toBe('NoAuth')
 })
 
-test('a link and a guest of 0.4 work, and the link is listed and revoked by its id', async ({ browsers, servers }) => {
+test('a link and a guest of 0.4 work, and the link is listed and revoked by its id @slow', async ({
+  browsers,
+  servers,
+}) => {
   const [member, guest] = (await browsers(2)) as [Page, Page]
   const options = { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) }
   const today = member.url()

@@ -53,7 +53,7 @@ test('a job takes a chosen folder with its paths, and only its unreadable files 
   })
 })
 
-test('no pack is written while a tab of 0.4 is open, even if it has no worker', async ({ tabs, openPage }) => {
+test('no pack is written while a tab of 0.4 is open, even if it has no worker @slow', async ({ tabs, openPage }) => {
   const [today] = (await tabs(1)) as [Page]
   await open(today, 'mixed')
   await today.evaluate(async () => void (await window.keeper.queue('q').worker({ same: (file: Blob) => file })))

@@ -56,7 +56,7 @@ const takeTurn = (page: Page, note: string) =>
     return [before, data?.filter((byte) => byte === 7).length]
   }, note)
 
-test('a page of 0.3 reads, extends, votes with and compacts a log that today’s page has compacted', async ({
+test('a page of 0.3 reads, extends, votes with and compacts a log that today’s page has compacted @slow', async ({
   browsers,
   servers,
 }) => {
@@ -77,7 +77,7 @@ test('a page of 0.3 reads, extends, votes with and compacts a log that today’s
   expect(await takeTurn(third, 'five')).toEqual(['four', 400_000])
 })
 
-test('today’s pages vote with a server of 0.3 and compact its log, and today’s server opens its folder', async ({
+test('today’s pages vote with a server of 0.3 and compact its log, and today’s server opens its folder @slow', async ({
   browsers,
   servers,
 }) => {

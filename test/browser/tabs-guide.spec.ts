@@ -43,7 +43,10 @@ test('one tab owns the connection, another takes it over, and reconnects with a 
   await once(feed, 'listening')
   let connections = 0
   feed.on('connection', (socket) => socket.send(`price ${++connections}`))
-  const program = withoutTypes(CONNECTION).replace('wss://example.com', `ws://127.0.0.1:${(feed.address() as AddressInfo).port}`)
+  const program = withoutTypes(CONNECTION).replace(
+    'wss://example.com',
+    `ws://127.0.0.1:${(feed.address() as AddressInfo).port}`,
+  )
   const shows = (page: Page, text: string) => expect.poll(() => page.evaluate(() => window.printed)).toContain(text)
   const [first, second] = (await tabs(2)) as [Page, Page]
   try {
