@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { WebSocketServer } from 'ws'
 import { transformSync } from 'rolldown/utils'
+import { WebSocketServer } from 'ws'
 import { blocksOf } from '../fixtures/documents.ts'
 import { run, start } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
