@@ -26,7 +26,7 @@ export const PAGEHIDE_HOLD_MS = 100
 export const SUSPEND_HOLD_MS: number = PAGEHIDE_HOLD_MS / 2
 /**
  * How long a page blocks in `freeze` before it terminates its worker, so that the worker can store
- * or forward the page's last writes. Those return its running tasks. Nobody sees such a page.
+ * or forward the page's last writes. Those return its running tasks. Such a page is hidden.
  */
 export const FREEZE_HOLD_MS: number = 2 * PAGEHIDE_HOLD_MS
 /**
