@@ -15,7 +15,8 @@ const REASONS = {
   long: `its worker's script has not run for ${ADVISE_AFTER_MS / 1000} s. If the network and this machine are not that slow: ${SCRIPT_ADVICE}`,
   prerendered: 'it is prerendered, and opens when it is shown.',
   tab: 'another tab of this browser is opening it first, and may be frozen: show that tab, or close it.',
-  storage: 'its log is being read, and the disk is slow, or this machine is busy.',
+  storage:
+    'its log is being read, and the disk is slow, or another tab of this browser may be frozen: show that tab, or close it.',
   locked: `the browser has read nothing of its log for ${ADVISE_AFTER_MS / 1000} s, so the log is probably locked. A frozen tab can cause that, and in Safari a reload: close the tabs of this site, and open a new one.`,
 } as const
 

@@ -8,6 +8,7 @@ import type { Hello } from '../../transport/peer-link.ts'
 import type { ReplicaListener, StateChange } from '../api.ts'
 import { localLink } from '../links/local-link.ts'
 import type { Replica } from '../replica.ts'
+import { silentWorkers } from './silent-tabs.ts'
 
 /** The log of a dead tab's replica, which this worker has taken over. */
 export interface AdoptedLog {
@@ -22,6 +23,7 @@ export interface AdoptionParts {
   readonly hello: Hello
   /** The replica of this worker's own page. */
   readonly main: Replica
+  readonly locks: Pick<LockManager, 'query'>
   now(): number
   /**
    * Acquires the right to run the replicas of dead tabs, which only one tab per browser has at a
@@ -94,6 +96,12 @@ const STORAGE_MS = 15_000
  * that, because the dispatcher's writes would delay the handover.
  */
 const HANDOVER_MS = 1000
+/**
+ * A silent tab is reported after this many milliseconds without a leader. That is after the core's
+ * general notice, so that an application which shows the latest notice shows this one.
+ */
+const REPORT_AFTER_MS = 6000
+const SILENT_TAB = 'This page waits for another tab of this browser, which may be frozen: show that tab, or close it.'
 
 /**
  * Runs ("adopts") the replicas of dead tabs. If a browser died with all its voters, and one tab is
@@ -117,6 +125,8 @@ export class Adoption {
   #state: Pick<StateChange, 'serving' | 'electorate' | 'joint'> | null = null
   /** Since when the page's own replica cannot serve requests, or null while it can. */
   #unservedSince: number | null
+  /** The value of `#unservedSince` when a silent tab was last reported. */
+  #reportedWait: number | null = null
   #adoptedAt = 0
   /** This page adopts nothing until this time, so that other pages can. */
   #pausedUntil = 0
@@ -148,6 +158,7 @@ export class Adoption {
     // The replicas that are already adopted must not wait for a slow claim of another one.
     if (!this.#closed) this.#linkAll()
     this.#startDispatcher(now)
+    this.#reportSilentTab(now).catch(swallow())
     if (this.#busy || this.#closed || this.#state === null) return
     this.#busy = true
     try {
@@ -169,6 +180,25 @@ export class Adoption {
     this.#closed = true
     for (const { replica } of [...this.#adopted.values()]) await replica.close()
     this.#releaseRight()
+  }
+
+  /**
+   * Reports once per wait that a silent tab has a vote, or that storage does not answer. A tab that
+   * was stopped inside a transaction blocks its log.
+   */
+  async #reportSilentTab(now: number): Promise<void> {
+    const { hello, main, locks } = this.#parts
+    const since = this.#unservedSince
+    if (now - (since ?? now) < REPORT_AFTER_MS || since === this.#reportedWait) return
+    const isBlocked = this.#pending !== null && this.#pending.deadline - now < this.#storageTimeout - TIMES.adoptAfter
+    const { held = [] } = await locks.query()
+    const electorate = this.#state?.electorate ?? []
+    const hasVote = silentWorkers(held, hello.ensemble, main.peer).some(([, replicas]) =>
+      replicas.some((id) => electorate.length === 0 || electorate.includes(id)),
+    )
+    if (main.peer.role.kind !== 'looking' || !(hasVote || isBlocked)) return
+    this.#reportedWait = since
+    this.#parts.notice(SILENT_TAB)
   }
 
   /**
@@ -248,8 +278,7 @@ export class Adoption {
     return new Promise<T>((resolve, reject) => {
       const expire = (): void => {
         const message = `This browser's storage has not answered for ${this.#storageTimeout / 1000} s.`
-        if (this.#unservedSince !== null)
-          this.#parts.notice(`This page needs the log of a closed tab, and keeps trying to read it. ${message}`)
+        if (this.#unservedSince !== null) this.#parts.notice(`${message} ${SILENT_TAB}`)
         this.#storageTimeout *= 2
         timeout.abort(new KeeperError('Timeout', message))
         reject(timeout.signal.reason)

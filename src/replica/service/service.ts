@@ -354,6 +354,7 @@ export class Service implements ReplicaService {
     const adoption = new Adoption({
       hello,
       main: replica,
+      locks: this.#parts.locks,
       now: () => platform.now(),
       acquireRight: () => tryLock(this.#parts.locks as Locks, adoptionLock(ensemble)),
       claim: (id, signal) => this.#parts.adopt(options, ensemble, id, signal),

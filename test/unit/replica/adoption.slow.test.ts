@@ -6,6 +6,8 @@ import { allVoters, die, LastTab, threeDead } from './one-browser.ts'
 import { link, linkAll, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 
+const SHOW_OR_CLOSE: unknown = expect.stringContaining('show that tab, or close it')
+
 /**
  * Five voters die. The tab that is opened again can adopt only replica 2; the others are frozen.
  */
@@ -146,10 +148,20 @@ test('the vote of a frozen tab is left alone, and adopted when that tab has died
   expect(last.adopted.size).toBe(0)
   expect((await last.replica.inspect()).serving).toBe(false)
   expect(last.countOf('1 held')).toBeGreaterThan(2)
+  expect(last.notices).toEqual([SHOW_OR_CLOSE])
   last.frozen.delete(2)
   await time.until(() => last.adopted.has(2))
   await during(time, last.client().create('/after'))
   expect(last.adopted.has(1)).toBe(false)
+})
+
+test('a frozen tab without a vote is not blamed for a wait', async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  last.unreadable.set(1, 'UpdateNeeded').set(2, 'UpdateNeeded')
+  last.frozen.add(4)
+  await time.advance(10_000)
+  expect([last.replica.peer.role.kind, last.notices]).toEqual(['looking', []])
 })
 
 test('a log of a newer version is tried once, and does not keep others from being adopted', async () => {
@@ -366,7 +378,7 @@ test('a claim that does not answer is reported, the next vote is adopted, and a 
   await time.until(() => last.claims.length > 0)
   last.delay = Promise.resolve()
   await time.advance(16_000)
-  expect(last.notices).toEqual([expect.stringContaining('storage has not answered for 15 s')])
+  expect(last.notices).toEqual([SHOW_OR_CLOSE, expect.stringContaining('storage has not answered for 15 s')])
   await during(time, last.client().create('/after'))
   answer()
   await time.until(() => last.countOf('1 released') === 1)

@@ -5,6 +5,7 @@ import type { Client } from '../../../src/client/client.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { type AdoptedLog, Adoption } from '../../../src/replica/service/adoption.ts'
 import { Server } from '../../../src/sessions/server.ts'
+import { claimLock } from '../../../src/storage/names.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { type MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { clientOf, helloOf, linkAll, Tab } from './tabs.ts'
@@ -90,6 +91,14 @@ export class LastTab {
     this.adoption = new Adoption({
       hello: helloOf(this.id, recovered.incarnation, this.browser),
       main: this.replica,
+      locks: {
+        query: async () => ({
+          held: [...this.frozen].map((replica) => ({
+            name: claimLock({ ensemble: recovered.ensemble, replica: replica as ReplicaId }),
+            clientId: `worker ${replica}`,
+          })),
+        }),
+      },
       now: () => platform.now(),
       acquireRight: async () => {
         if (held.has(ADOPTION_RIGHT)) return null
