@@ -106,6 +106,20 @@ for (const cause of ['the option `worker`', 'a policy without blob:'])
     expect(await resume(tab)).toEqual({ live: ['default', 'suspended', 'lost'], write: 'done' })
   })
 
+test('a frozen page with `inlineWorker` gives up its replica, and resumes offline', async () => {
+  const tab = await puppets.open()
+  await tab.page.evaluate(`import('/src/keeper/inline-worker.ts').then(async ({ inlineWorker }) => {
+    window.keeper = await tabkeeper.Keeper.open({ ensemble: 'tabs', sessionTimeout: ${LONG}, worker: inlineWorker })
+  })`)
+  await hold(tab)
+  await tab.freeze()
+  const other = await open()
+  expect(await count(other)).toBe(1)
+  await other.page.evaluate(() => window.keeper.close())
+  await tab.page.setOfflineMode(true)
+  expect(await resume(tab)).toEqual({ live: ['lost'], write: 'done' })
+})
+
 test('a frozen page that keeps its worker beside another tab aborts its default holds before it resumes', async () => {
   await open()
   const tab = await puppets.open()
