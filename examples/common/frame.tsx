@@ -5,6 +5,7 @@ import { Keeper, KeeperError } from 'tabkeeper'
 import { KeeperProvider, useKeeperState, useWorkFor } from 'tabkeeper/react'
 import { Action } from './action.tsx'
 import { deviceName } from './devices.tsx'
+import { useFitness } from './fitness.ts'
 import { count, NOTICES } from './status.ts'
 import { type Tool, ToolContext, useTool } from './tool.ts'
 
@@ -34,7 +35,9 @@ function Member({ Content }: { Content: Content }) {
 function Volunteer() {
   const { startWorker, slots, words } = useTool()
   const options = { slots, device: deviceName, keepAwake: true }
-  const { done, ended, notice, error } = useWorkFor(location.href, startWorker, options)
+  const { isFit, problem } = useFitness()
+  const { done, ended, notice, error } = useWorkFor(isFit ? location.href : null, startWorker, options)
+  if (problem) return <p role="alert">{problem}</p>
   return (
     <div className="card">
       <p role="status">
