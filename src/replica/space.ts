@@ -50,7 +50,7 @@ export interface SpaceParts {
  * Tracks the free space beside a replica's log, and keeps a *reserve* of it unused. Opening the
  * log, finishing tasks, deleting data and the snapshot that then frees the space all need to write
  * first. Writes that add no data may use the reserve down to its *floor*, which opening and
- * deleting need.
+ * deleting need. Writes that move data must also leave room for the snapshot that frees their space.
  */
 export class Space {
   /** The free bytes that files and growing writes must leave. */
@@ -62,6 +62,7 @@ export class Space {
   /** True while requests must wait for a measurement, because a burst could take the reserve. */
   isUnknown = false
   #floor = OPENING_BYTES
+  #snapshotBytes = 0
   readonly #parts: SpaceParts
   #measuredAt = Number.NEGATIVE_INFINITY
   #isMeasuring = false
@@ -113,7 +114,9 @@ export class Space {
         const kind = growth()
         // A full device must be able to return its tasks, or the other devices would wait for it.
         const isExempt = kind === 'deleting' || (kind === 'releasing' && hasOtherDevice(this.#parts.peer))
-        if (kind === 'growing' || (!isExempt && spare < this.#floor - this.reserve)) {
+        const usable =
+          kind === 'moving' ? RESERVE_BYTES - OPENING_BYTES - this.#snapshotBytes : this.reserve - this.#floor
+        if (kind === 'growing' || (!isExempt && spare < -usable)) {
           if (!this.#hasRefused) this.#parts.onFull()
           this.#hasRefused = true
           this.measureIfOlder(MEASURE_MS)
@@ -169,8 +172,9 @@ export class Space {
     const tasks = server.nodesBelow?.(QUEUES) ?? 0
     this.#floor = OPENING_BYTES + deleting
     this.reserve = RESERVE_BYTES + deleting + this.logs * tasks * COMPLETION_BYTES
+    this.#snapshotBytes = bytesOfCopy(tree)
     // A snapshot may use the reserve.
-    const wanted = Math.max(this.reserve, this.logs * bytesOfCopy(tree)) + this.logs * AMPLE_BYTES
+    const wanted = Math.max(this.reserve, this.logs * this.#snapshotBytes) + this.logs * AMPLE_BYTES
     void log.freeSpace(wanted).then((free) => {
       this.measured = free < wanted ? free : Number.POSITIVE_INFINITY
       this.#counted = stored

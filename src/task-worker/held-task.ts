@@ -1,19 +1,22 @@
 /*
  * Retries a task on a full disk without writing anything.
  *
- * Storing a failed attempt rewrites the task's record with its input, so an outage would use up the
- * reserve that the completions need. Instead the worker *holds* the task: it keeps the lease, counts
- * the failures in memory, and starts the next attempt itself.
+ * Storing a failed attempt rewrites the task's record with its input. Where no snapshot fits, an
+ * outage would so use up the reserve that the completions need. Instead the worker *holds* the task:
+ * it keeps the lease, counts the failures in memory, and starts the next attempt itself.
+ *
+ * Other tasks normally get an extra slot meanwhile. That does not suit a *limited* task: one whose
+ * lease counts towards a rate or a concurrency, or that a crash would fail. Such a task returns to
+ * the queue instead, but ever later for as long as no task succeeds.
  */
 import { EMPTY, fromUtf8 } from '../base/bytes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
-import { dispatcherTime, pauseLeft } from '../task-client/dispatcher-time.ts'
 import { QueueFacts } from '../task-client/task-report.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { isSuitable } from '../task-model/records/capabilities.ts'
-import { limitsOf, readConfig } from '../task-model/records/queue-config.ts'
+import { limitsOf } from '../task-model/records/queue-config.ts'
 import type { TaskRecord } from '../task-model/records/task-record.ts'
 import { isUnfit } from '../task-model/records/unfit.ts'
 import { KNOWS_HOLDS } from '../task-model/records/worker-record.ts'
@@ -21,15 +24,18 @@ import { givenBackRecord } from '../task-model/transitions.ts'
 import type { Slots } from './slots.ts'
 import { GIVEN_BACK, type Outcome, withBriefFailure } from './write-outcome.ts'
 
-/**
- * A held task's slot is offered again after so many milliseconds, doubled for every DOUBLING_BYTES
- * that the worker holds. A page that closes must rewrite all those tasks, so they have to stay few
- * while every task fails.
- */
-const OFFER_AFTER = 250
+/** How often a held task checks whether it may run or must return, in milliseconds. */
+export const HELD_LOOK_EVERY = 2000
+const FIRST_TURN = 250
 const DOUBLING_BYTES = 50_000
 /** The bytes that a task's return and its next lease add to the log, apart from its input. */
 const RETURN_BYTES = 1500
+
+/**
+ * Returns for how many milliseconds a held task keeps other tasks waiting. Making way costs space,
+ * now or when the page closes, so this grows exponentially with the bytes that it has cost so far.
+ */
+const turnAfter = (bytes: number): number => FIRST_TURN * 2 ** (bytes / DOUBLING_BYTES)
 
 /** `paused` forbids an attempt for now. `return` means that the dispatcher must get the task back. */
 type Permission = 'run' | 'paused' | 'return'
@@ -40,80 +46,98 @@ export async function hasOldDispatcher({ client }: QueueContext, paths: QueuePat
   return lead !== null && !fromUtf8(lead.data ?? EMPTY).includes(KNOWS_HOLDS)
 }
 
-/** Reads what the queue's limits and its other workers allow a worker that holds this task. */
-export async function permissionToHold(
-  context: QueueContext,
-  paths: QueuePaths,
-  slots: Slots,
-  record: TaskRecord,
-): Promise<Permission> {
-  const { client, files } = context
-  const isNeededElsewhere = (await new QueueFacts(context, paths).workers()).some(
-    (other) =>
-      other.slots > 0 &&
-      (other.browser !== files?.browser || (slots.size === 0 && !other.holds)) &&
-      isSuitable(other, record) &&
-      !isUnfit(record.unfit ?? [], other.wid, other),
-  )
-  if (isNeededElsewhere || (await hasOldDispatcher(context, paths))) return 'return'
-  // This replica may not have applied a pause that has already resolved on another page.
-  await untilAnswered(client, () => client.sync(paths.root))
-  const root = await readNode(client, paths.root)
-  const config = readConfig(root?.data ?? null)
-  const { paused, rate, concurrency } = config
-  const group = limitsOf(config, record.group)
-  // Only the dispatcher can count starts, and a held lease would use up a limit on concurrency.
-  // The loss of this page must not fail a task that only waits.
-  const isLimited = rate || group.rate || concurrency || (group.concurrency && !group.ordered)
-  if (isLimited || record.crashes >= record.maxCrashes) return 'return'
-  if (paused || concurrency === 0 || group.concurrency === 0) return 'paused'
-  return (await pauseLeft(root, () => dispatcherTime(context, paths))) > 0 ? 'paused' : 'run'
-}
-
 /** What the runs of one held lease share. */
 export class HeldTask {
+  /** Set by `begin`. It must be called once, when the lease is gone. */
+  release: (() => void) | undefined
+  /** Identifies the limits under which the hold has begun. It is empty if there are none. */
+  limits: string | undefined
   /** The record that the latest attempt would have written. */
-  record: TaskRecord
-  /** Must be called once, when the lease is gone. */
-  readonly release: () => void
-  readonly #clock: QueueContext['clock']
+  #record: TaskRecord
   #dueAt = 0
+  readonly #context: QueueContext
+  readonly #slots: Slots
+  readonly #since: number
+  readonly #bytes: number
 
-  constructor({ clock }: QueueContext, slots: Slots, record: TaskRecord) {
-    this.#clock = clock
-    this.record = record
-    let withdraw = (): void => undefined
-    const since = clock.now()
-    const bytes = record.value.bytes.length + RETURN_BYTES
-    // The delay shrinks again when other held tasks end.
-    const look = (): void => {
-      const waited = clock.now() - since
-      if (waited >= OFFER_AFTER * 2 ** ((slots.heldBytes - bytes) / DOUBLING_BYTES)) withdraw = slots.offerExtra()
-      else cancel = clock.after(OFFER_AFTER, look)
+  constructor(context: QueueContext, slots: Slots, record: TaskRecord) {
+    this.#context = context
+    this.#slots = slots
+    this.#record = record
+    this.#since = context.clock.now()
+    this.#bytes = record.value.bytes.length + RETURN_BYTES
+  }
+
+  /** Reads what the queue's limits and its other workers allow. The caller must obey `return`. */
+  async permission(paths: QueuePaths): Promise<Permission> {
+    const { client, clock, files } = this.#context
+    const slots = this.#slots
+    const record = this.#record
+    // This replica may not have applied a pause that has already resolved on another page.
+    await untilAnswered(client, () => client.sync(paths.root))
+    const facts = new QueueFacts(this.#context, paths)
+    const workers = await facts.workers()
+    const isNeededElsewhere = workers.some(
+      (other) =>
+        other.slots > 0 &&
+        (other.browser !== files?.browser || (slots.size === 0 && !other.holds)) &&
+        isSuitable(other, record) &&
+        !isUnfit(record.unfit ?? [], other.wid, other),
+    )
+    if (isNeededElsewhere || (await hasOldDispatcher(this.#context, paths))) return 'return'
+    const config = await facts.config()
+    const { paused, concurrency } = config
+    const group = limitsOf(config, record.group)
+    const hasRate = Boolean(config.rate || group.rate)
+    const limits = [hasRate, concurrency, !group.ordered && group.concurrency, record.crashes >= record.maxCrashes]
+    const key = limits.some(Boolean) ? limits.join() : ''
+    this.limits ??= key
+    // A new limit may allow fewer leases than are held.
+    if (key !== this.limits) return 'return'
+    if (key && clock.now() + HELD_LOOK_EVERY - this.#since >= turnAfter(slots.returnedBytes)) {
+      // Each worker usually has a tab, whose log stores the write too.
+      slots.returnedBytes += this.#bytes * workers.length
+      // Without a whole backoff, the task would take its place again before any other.
+      this.failed(record)
+      return 'return'
     }
-    let cancel = clock.after(OFFER_AFTER, look)
-    const release = slots.hold(bytes)
+    // Only the dispatcher can count starts towards a rate.
+    const mustWait = this.left > 0 || hasRate || paused || concurrency === 0 || group.concurrency === 0
+    return mustWait || (await facts.pausedUntil()) ? 'paused' : 'run'
+  }
+
+  /** Publishes the hold, and later offers an extra slot unless the task is limited. */
+  begin(): void {
+    const { clock } = this.#context
+    const slots = this.#slots
+    let stop: (() => void) | undefined
+    // The turn shrinks again when other held tasks end.
+    const look = (): void => {
+      const isOver = clock.now() - this.#since >= turnAfter(slots.heldBytes - this.#bytes)
+      stop = isOver ? slots.offerExtra() : clock.after(FIRST_TURN, look)
+    }
+    const release = slots.hold(this.#bytes)
+    if (!this.limits) look()
     this.release = () => {
-      cancel()
-      withdraw()
+      stop?.()
       release()
     }
   }
 
   /** Starts the backoff after an attempt. */
   failed(record: TaskRecord): void {
-    this.record = withBriefFailure(record)
-    this.#dueAt = this.#clock.now() + record.delay
+    this.#record = withBriefFailure(record)
+    this.#dueAt = this.#context.clock.now() + record.delay
   }
 
   /** The milliseconds that are left of the backoff. */
   get left(): number {
-    return Math.max(0, Math.ceil(this.#dueAt - this.#clock.now()))
+    return Math.max(0, Math.ceil(this.#dueAt - this.#context.clock.now()))
   }
 
   /** The fields in which the stored record is out of date. */
   get unwritten(): Partial<TaskRecord> {
-    const { attempt, fails, failure, needsNewRunner } = this.record
+    const { attempt, fails, failure, needsNewRunner } = this.#record
     return { attempt, fails, failure, needsNewRunner }
   }
 

@@ -8,8 +8,10 @@ import type { ZnodeTree } from './tree.ts'
  * A `neutral` write adds no lasting data: it creates ephemeral or nearly empty nodes, or replaces
  * data by about as much. A page needs such writes to start its workers, to take locks, and for
  * leases and checkpoints. A `releasing` write also deletes nodes, as when a worker ends an attempt.
+ * A `moving` write begins with a deletion, and adds little in total, although some nodes get new
+ * data, as when a worker splits a batch.
  */
-export type Growth = 'deleting' | 'releasing' | 'neutral' | 'growing'
+export type Growth = 'deleting' | 'releasing' | 'neutral' | 'moving' | 'growing'
 
 /** Decides whether a write of so many bytes fits. It calls `growth` only if space is short. */
 export type Admit = (bytes: number, growth: () => Growth) => boolean
@@ -25,19 +27,24 @@ export function growthOf(request: Request, tree: ZnodeTree): Growth {
   const newBytesMax = ops[0]?.kind === 'check' ? MARK_BYTES : 0
   let addedNodes = 0
   let hasData = false
+  let hasNewData = false
+  let excess = 0
   for (const op of ops) {
     if (op.kind === 'delete' || op.kind === 'closeSession') addedNodes--
     if (!('data' in op)) continue
     const bytes = op.data?.length ?? 0
     const node = tree.get(op.path)
-    let most = node === undefined ? newBytesMax : (node.data?.length ?? 0) + NEUTRAL_BYTES
+    const allowed = (node?.data?.length ?? 0) + NEUTRAL_BYTES
+    let most = node === undefined ? newBytesMax : allowed
     if ('flags' in op) {
       addedNodes++
       if (op.flags === CREATE_FLAGS.ephemeral || op.flags === CREATE_FLAGS.ephemeralSequential) most = EPHEMERAL_BYTES
     }
-    if (bytes > most) return 'growing'
+    excess += bytes - allowed
+    hasNewData ||= bytes > most
     hasData ||= bytes > 0
   }
+  if (hasNewData) return ops[0]?.kind === 'delete' && excess <= 0 ? 'moving' : 'growing'
   if (addedNodes >= 0) return 'neutral'
   return hasData ? 'releasing' : 'deleting'
 }

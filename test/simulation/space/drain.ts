@@ -7,6 +7,7 @@ import { sleep } from '../../../src/recipes/deadline.ts'
 import { Dispatcher } from '../../../src/task-dispatcher/dispatcher.ts'
 import { LeadersDispatcher } from '../../../src/task-dispatcher/leaders-dispatcher.ts'
 import { watchQueues } from '../../../src/task-dispatcher/watch-queues.ts'
+import type { QueueConfig } from '../../../src/task-model/records/queue-config.ts'
 import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
 import type { TaskQueueContext } from '../../../src/tasks/extras.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
@@ -35,6 +36,12 @@ export interface DrainScene {
   readonly prefetches?: boolean
   /** True if the application takes most of the reserve twice, for 20 s each. */
   readonly isQuotaFickle?: boolean
+  readonly limits?: Pick<QueueConfig, 'rate' | 'concurrency'>
+  readonly maxCrashes?: number
+  /** How often all tabs reload while the worker runs, once every 20 s. */
+  readonly reloads?: number
+  /** If set, the queue has one job of so many items instead. They are slow, so its batches split. */
+  readonly items?: number
 }
 
 export function drainScene(seed: number): DrainScene {
@@ -53,6 +60,7 @@ export function drainScene(seed: number): DrainScene {
     stubborn: random.pick([0, 3]),
     prefetches: random.pick([false, true]),
     isQuotaFickle: random.pick([false, true]),
+    limits: random.pick([{}, {}, { concurrency: 4 }, { rate: { limit: 100, per: 1000 } }]),
   }
 }
 
@@ -74,17 +82,21 @@ export class DrainRun {
   async #play(): Promise<void> {
     const browser = this.#browser
     const { time, quota } = browser
-    const { leftByApplication, slots, groups, outage = 0, stubborn = 0, isQuotaFickle } = this.#scene
+    const {
+      leftByApplication,
+      slots,
+      groups,
+      outage = 0,
+      stubborn = 0,
+      isQuotaFickle,
+      limits,
+      reloads = 0,
+    } = this.#scene
     await browser.connect()
     const added = await this.#fill(leftByApplication === undefined ? Number.POSITIVE_INFINITY : 40)
     if (leftByApplication !== undefined) quota.bytes -= quota.free - leftByApplication
-    await browser.reload()
 
-    const [first, last] = [0, -1].map((at) => this.#context(browser.clients.at(at) as Client))
     const problems: unknown[] = []
-    const stopDispatcher = await this.#dispatch(first as TaskQueueContext, problems)
-    if (this.#scene.prefetches) this.#delayReplies((last as TaskQueueContext).client)
-    const queue = await this.#openQueue(last as TaskQueueContext)
     const sent = new Set<string>()
     let runs = 0
     let running = 0
@@ -92,9 +104,9 @@ export class DrainRun {
     const failing = new Set<string>()
     const heldUp = stubborn * (groups > 0 ? Math.ceil(added / groups) : 1)
     const send = async (_: unknown, { id, token }: TaskContext): Promise<void> => {
-      if (++running > slots) problems.push(`${running} handlers run in ${slots} slots`)
+      if (++running > Math.min(slots, limits?.concurrency ?? slots)) problems.push(`${running} handlers run`)
       if (token.version > 0) browser.count('space-prefetched')
-      await sleep(time, 1)
+      await sleep(time, this.#scene.items ? 200 : 1)
       running--
       if (failing.size < stubborn) failing.add(id)
       if (sent.size >= added / 10) downUntil ??= time.now() + outage
@@ -106,7 +118,21 @@ export class DrainRun {
       sent.add(id)
       runs++
     }
-    const worker = await during(time, queue.worker({ send }, { slots }))
+    const reload = async () => {
+      await browser.reload()
+      const [first, last] = [0, -1].map((at) => this.#context(browser.clients.at(at) as Client))
+      const stopDispatcher = await this.#dispatch(first as TaskQueueContext, problems)
+      if (this.#scene.prefetches) this.#delayReplies((last as TaskQueueContext).client)
+      const queue = await this.#openQueue(last as TaskQueueContext)
+      return { stopDispatcher, queue, worker: await during(time, queue.worker({ send }, { slots })) }
+    }
+    for (let left = reloads; left > 0; left--) {
+      const { worker, queue, stopDispatcher } = await reload()
+      await time.advance(20_000)
+      if ((await during(time, queue.stats())).running > slots) browser.count('space-held')
+      await during(time, worker.close().then(stopDispatcher))
+    }
+    const { worker, queue, stopDispatcher } = await reload()
     for (let left = isQuotaFickle ? 2 : 0; left > 0; left--) {
       const taken = quota.free - 1.2e6
       quota.bytes -= taken
@@ -172,17 +198,24 @@ export class DrainRun {
 
   /** Configures the queue, as an application does on every load. */
   async #openQueue(context: TaskQueueContext): Promise<TaskQueue<AnyTasks>> {
-    const { keep, groups } = this.#scene
+    const { keep, groups, limits } = this.#scene
     const queue = new TaskQueue<AnyTasks>(context, 'outbox')
-    await during(this.#browser.time, queue.configure({ keep, ...(groups > 0 ? { eachGroup: { ordered: true } } : {}) }))
+    const order = groups > 0 ? { eachGroup: { ordered: true } } : {}
+    await during(this.#browser.time, queue.configure({ keep, ...limits, ...order }))
     return queue
   }
 
   /** Adds up to `most` tasks, until they are refused twice, and returns their number. */
   async #fill(most: number): Promise<number> {
     const { time, clients } = this.#browser
-    const { inputBytes, groups } = this.#scene
+    const { inputBytes, groups, items, maxCrashes = 3 } = this.#scene
     const queue = await this.#openQueue(this.#context(clients[0] as Client))
+    const options = { retry: Number.POSITIVE_INFINITY, maxCrashes }
+    if (items !== undefined) {
+      const job = await during(time, queue.map('send', Array(items).fill('x'.repeat(inputBytes)), options))
+      await during(time, job.added)
+      return items
+    }
     let added = 0
     // Each list must fit one transaction, so that it is refused as a whole.
     for (const length of inputBytes > 8000 ? [10] : [40, 4]) {
@@ -190,7 +223,7 @@ export class DrainRun {
         const tasks = Array.from({ length }, (_, at) => ({
           name: 'send',
           input: 'x'.repeat(inputBytes),
-          options: { retry: Number.POSITIVE_INFINITY, ...(groups > 0 ? { group: `${(added + at) % groups}` } : {}) },
+          options: { ...options, ...(groups > 0 ? { group: `${(added + at) % groups}` } : {}) },
         }))
         try {
           await during(time, queue.addAll(tasks))

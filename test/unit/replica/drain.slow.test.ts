@@ -24,3 +24,28 @@ test.each<[string, DrainScene, string]>([
   const marks = { 'space-drained': 1, [mark]: expect.any(Number) }
   expect(await new DrainRun(1, scene).live()).toMatchObject({ failure: null, marks })
 })
+
+const RATE = { rate: { limit: 20, per: 1000 } }
+/** Other data has filled the disk, and a snapshot of the queue fits into the reserve. */
+const SMALL = { ...LARGE, leftByApplication: 4e6, inputBytes: 3000 }
+
+test.each<[string, DrainScene]>([
+  ['under a concurrency', { ...LARGE, limits: { concurrency: 2 } }],
+  ['under a concurrency of 1, beside failing tasks', { ...LARGE, limits: { concurrency: 1 }, stubborn: 3 }],
+  ['under a rate', { ...LARGE, limits: RATE }],
+  ['with maxCrashes: 0', { ...LARGE, maxCrashes: 0 }],
+  ['in batches', { ...SMALL, groups: 0, inputBytes: 200, items: 100, outage: 5000 }],
+  ['across reloads, under a rate', { ...SMALL, limits: RATE, reloads: 4, outage: 80_000 }],
+])('a queue on a full disk outlasts an outage %s', async (_, scene) => {
+  const marks = { 'space-drained': 1, 'space-attempt-failed': expect.any(Number) }
+  expect(await new DrainRun(1, { outage: 180_000, ...scene }).live()).toMatchObject({ failure: null, marks })
+})
+
+test.each([
+  ['stored while a snapshot fits', SMALL, undefined],
+  ['held otherwise', LARGE, 2],
+])('failed attempts are %s', async (_, scene, timesHeld) => {
+  const { failure, marks } = await new DrainRun(1, { ...scene, outage: 60_000, reloads: 2 }).live()
+  expect(failure).toBeNull()
+  expect(marks['space-held']).toBe(timesHeld)
+})

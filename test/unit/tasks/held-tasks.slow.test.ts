@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import { sleep } from '../../../src/recipes/deadline.ts'
+import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { NonRetryable, RetryAfter } from '../../../src/task-model/task-error.ts'
 import type { AddOptions, TaskContext } from '../../../src/task-model/task-types.ts'
 import type { TaskWorker } from '../../../src/task-worker/task-worker.ts'
@@ -20,6 +21,7 @@ let problem: Error | null
 /** The attempts of the tasks whose input is `bad`. */
 let attempts: number[]
 let runningMax: number
+let leases: Set<string>
 beforeEach(async () => {
   tabs = new FileQueueTabs()
   tabs.step = 100
@@ -38,8 +40,10 @@ beforeEach(async () => {
   problem = new Error('HTTP 503')
   attempts = []
   runningMax = 0
+  leases = new Set()
   let running = 0
-  const work = async (input: string, { attempt }: TaskContext): Promise<string> => {
+  const work = async (input: string, { attempt, token }: TaskContext): Promise<string> => {
+    leases.add(token.path)
     if (input === 'bad') attempts.push(attempt)
     runningMax = Math.max(runningMax, ++running)
     await sleep(clock, 300)
@@ -159,4 +163,30 @@ test('during a long backoff it makes way for a newer duplicate in its ordered gr
   await add('bad', options)
   await tabs.pass(1000)
   expect(await tabs.until((await add('newer', options)).result(), 5000)).toBe('newer')
+})
+
+/** Adds a task, and returns it once its failures have been stored so often that it is held. */
+async function heldUnderLimit() {
+  const task = await add('bad', { retry: { max: 10_000, backoff: { ...retry.backoff, delay: 100 } } })
+  await tabs.pass(200_000)
+  return task
+}
+
+test('under a concurrency it is retried between ever rarer writes, and still makes way', async () => {
+  await tabs.until(here.queue.configure({ concurrency: 1 }))
+  const task = await heldUnderLimit()
+  const { version } = (await tabs.until(here.tab.client.exists(new QueuePaths(here.queue.name).record(task.id)))) ?? {}
+  expect(version).toBeLessThan(attempts.length / 2)
+  expect(attempts).toEqual([...attempts.keys()])
+  expect(await tabs.until((await add('a')).result())).toBe('a')
+  expect(runningMax).toBe(1)
+})
+
+test('under a rate each of its attempts has a lease of its own, which the dispatcher counts', async () => {
+  await tabs.until(here.queue.configure({ rate: { limit: 5, per: 1000 } }))
+  const task = await heldUnderLimit()
+  expect(attempts.length).toBeLessThan(200)
+  expect(leases.size).toBe(attempts.length)
+  problem = null
+  expect(await tabs.until(task.result())).toBe('bad')
 })
