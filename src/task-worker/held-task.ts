@@ -1,5 +1,5 @@
 /*
- * Retries a task on a full disk without writing anything.
+ * Retries a task on a full disk without storing each attempt.
  *
  * Storing a failed attempt rewrites the task's record with its input. Where no snapshot fits, an
  * outage would so use up the reserve that the completions need. Instead the worker *holds* the task:
@@ -7,7 +7,8 @@
  *
  * Other tasks normally get an extra slot meanwhile. That does not suit a *limited* task: one whose
  * lease counts towards a rate or a concurrency, or that a crash would fail. Such a task returns to
- * the queue instead, but ever later for as long as no task succeeds.
+ * the queue instead, but ever later for as long as no task succeeds. It is held only in an ordered
+ * group, because groups take turns. Elsewhere a few old tasks that keep failing would starve the rest.
  */
 import { EMPTY, fromUtf8 } from '../base/bytes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
@@ -30,6 +31,8 @@ const FIRST_TURN = 250
 const DOUBLING_BYTES = 50_000
 /** The bytes that a task's return and its next lease add to the log, apart from its input. */
 const RETURN_BYTES = 1500
+/** Each worker is taken for a tab whose log stores a return too, up to this number. */
+const LOGS_MAX = 3
 
 /**
  * Returns for how many milliseconds a held task keeps other tasks waiting. Making way costs space,
@@ -93,12 +96,12 @@ export class HeldTask {
     const key = limits.some(Boolean) ? limits.join() : ''
     this.limits ??= key
     // A new limit may allow fewer leases than are held.
-    if (key !== this.limits) return 'return'
-    if (key && clock.now() + HELD_LOOK_EVERY - this.#since >= turnAfter(slots.returnedBytes)) {
-      // Each worker usually has a tab, whose log stores the write too.
-      slots.returnedBytes += this.#bytes * workers.length
-      // Without a whole backoff, the task would take its place again before any other.
-      this.failed(record)
+    if (key !== this.limits || (key && !group.ordered)) return 'return'
+    const now = clock.now()
+    if (key && now + Math.max(record.delay, HELD_LOOK_EVERY) - this.#since >= turnAfter(slots.returnedBytes)) {
+      slots.returnedBytes += this.#bytes * Math.min(workers.length, LOGS_MAX)
+      // A task with a lower priority gets the slot only if this one is not due.
+      this.#dueAt = Math.max(this.#dueAt, now + HELD_LOOK_EVERY)
       return 'return'
     }
     // Only the dispatcher can count starts towards a rate.

@@ -8,8 +8,8 @@ import type { ZnodeTree } from './tree.ts'
  * A `neutral` write adds no lasting data: it creates ephemeral or nearly empty nodes, or replaces
  * data by about as much. A page needs such writes to start its workers, to take locks, and for
  * leases and checkpoints. A `releasing` write also deletes nodes, as when a worker ends an attempt.
- * A `moving` write begins with a deletion, and adds little in total, although some nodes get new
- * data, as when a worker splits a batch.
+ * A `moving` write begins with a deletion, and adds as little per node on average, although some
+ * nodes get new data, as when a worker splits a batch.
  */
 export type Growth = 'deleting' | 'releasing' | 'neutral' | 'moving' | 'growing'
 

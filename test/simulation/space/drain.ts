@@ -47,7 +47,7 @@ export interface DrainScene {
 export function drainScene(seed: number): DrainScene {
   const random = new Random(seed, 'drain')
   const inputBytes = random.pick([10, 500, 2000, 8000])
-  return {
+  const scene: DrainScene = {
     tabs: seed % 2 === 0 ? 3 : 1,
     // All tabs together store up to about 4,000 tasks.
     quota: 5e6 + random.int(500, 4000) * (inputBytes + 1500),
@@ -60,8 +60,10 @@ export function drainScene(seed: number): DrainScene {
     stubborn: random.pick([0, 3]),
     prefetches: random.pick([false, true]),
     isQuotaFickle: random.pick([false, true]),
-    limits: random.pick([{}, {}, { concurrency: 4 }, { rate: { limit: 100, per: 1000 } }]),
   }
+  // Under a limit, only the tasks of ordered groups are held.
+  const limits = random.pick([{}, { concurrency: 4 }, { rate: { limit: 100, per: 1000 } }])
+  return scene.groups > 0 ? { ...scene, limits } : scene
 }
 
 export class DrainRun {

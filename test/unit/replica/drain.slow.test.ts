@@ -34,7 +34,7 @@ test.each<[string, DrainScene]>([
   ['under a concurrency of 1, beside failing tasks', { ...LARGE, limits: { concurrency: 1 }, stubborn: 3 }],
   ['under a rate', { ...LARGE, limits: RATE }],
   ['with maxCrashes: 0', { ...LARGE, maxCrashes: 0 }],
-  ['in batches', { ...SMALL, groups: 0, inputBytes: 200, items: 100, outage: 5000 }],
+  ['in batches', { ...SMALL, groups: 0, inputBytes: 1500, items: 100, outage: 5000 }],
   ['across reloads, under a rate', { ...SMALL, limits: RATE, reloads: 4, outage: 80_000 }],
 ])('a queue on a full disk outlasts an outage %s', async (_, scene) => {
   const marks = { 'space-drained': 1, 'space-attempt-failed': expect.any(Number) }
@@ -48,4 +48,10 @@ test.each([
   const { failure, marks } = await new DrainRun(1, { ...scene, outage: 60_000, reloads: 2 }).live()
   expect(failure).toBeNull()
   expect(marks['space-held']).toBe(timesHeld)
+})
+
+test.each([0, 40])('under a rate, more failing tasks than slots starve no others in %i groups', async (groups) => {
+  const limits = { rate: { limit: 1, per: 1000 } }
+  const scene = { ...LARGE, leftByApplication: 2.5e6, inputBytes: 10_000, groups, stubborn: 8, limits }
+  expect(await new DrainRun(1, scene).live()).toMatchObject({ failure: null })
 })

@@ -167,7 +167,8 @@ test('during a long backoff it makes way for a newer duplicate in its ordered gr
 
 /** Adds a task, and returns it once its failures have been stored so often that it is held. */
 async function heldUnderLimit() {
-  const task = await add('bad', { retry: { max: 10_000, backoff: { ...retry.backoff, delay: 100 } } })
+  await tabs.until(here.queue.configure({ eachGroup: { ordered: true } }))
+  const task = await add('bad', { group: 'g', retry: { max: 10_000, backoff: { ...retry.backoff, delay: 100 } } })
   await tabs.pass(200_000)
   return task
 }
