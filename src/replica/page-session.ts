@@ -1,6 +1,7 @@
 import { ElapsedTime } from '../base/elapsed-time.ts'
 import { confirmEvery, connectedLimit, disconnectedLimit } from '../base/hold-timeouts.ts'
 import type { SessionId } from '../base/ids.ts'
+import { TIMES } from '../base/limits.ts'
 import type { ReplicaServer } from '../sessions/orders.ts'
 import type { Server } from '../sessions/server.ts'
 import type { Following, Leading, Peer } from '../zab/peer.ts'
@@ -62,8 +63,18 @@ export class PageSession {
 
   /** True if the session exists, and a leader has heard of it recently. */
   get isAlive(): boolean {
+    return this.#timeLeft > 0
+  }
+
+  /** True if the holds may have to abort before a resting replica would tick again. */
+  get isUrgent(): boolean {
+    return this.#hasHolds && this.#timeLeft < 2 * TIMES.heartbeat
+  }
+
+  /** The milliseconds until the holds must abort, unless the session is confirmed again. */
+  get #timeLeft(): number {
     const limit = this.#role === null ? disconnectedLimit : connectedLimit
-    return this.#confirmedAt !== null && this.#clock.now() - this.#confirmedAt < limit(this.#timeout)
+    return this.#confirmedAt === null ? 0 : this.#confirmedAt + limit(this.#timeout) - this.#clock.now()
   }
 
   /** Must be called on each tick, before the active sessions are reported. */

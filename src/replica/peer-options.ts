@@ -25,9 +25,11 @@ export interface ReplicaOptions
   readonly voters: 1 | 3 | 5
   /**
    * A snapshot is written, and the log before it dropped, each time this many entries have been
-   * applied. For a large tree the interval is longer (see Disk). Default: 20,000.
+   * applied. For a large tree the interval is longer (see Compaction). Default: 20,000.
    */
   readonly snapshotEvery?: number
+  /** True if all members are in this browser, so that the log is kept short. Default: false. */
+  readonly isLocal?: boolean
 }
 
 /** Builds the Zab core's options for this replica, with a random seed for its jitter. */

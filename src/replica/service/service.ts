@@ -295,6 +295,7 @@ export class Service implements ReplicaService {
       server,
       platform,
       listener: this.#listener(),
+      isLocal: options.linkKey === undefined,
       browser,
       voters: options.voters,
       keepVote: options.keepVote === true,
