@@ -6,7 +6,7 @@ export const TIMES = {
   /**
    * The interval at which a replica's Zab state machine and its sessions check their timeouts. A
    * gap in the clock (`clockGap`) is the only thing that is also checked between ticks. An observer
-   * that serves no other observer may tick as rarely as once per `heartbeat`.
+   * or an idle voter may tick as rarely as once per `heartbeat`.
    */
   tick: 50,
   /**

@@ -28,6 +28,12 @@ const LOG_BYTES: number = LIMITS.historyBytesMax
 const NODE_BYTES = 110
 /** A snapshot that is not due otherwise must free this many bytes, or a tenth on a full disk. */
 const GAIN_BYTES = 2_000_000
+/** At a start, one more log entry takes about as long as this many bytes of a snapshot. */
+const ENTRY_COST_BYTES = 2000
+/** A log that costs a start less than this many bytes is not worth a snapshot. */
+const SHORT_LOG_BYTES = 500_000
+/** The number of znodes in a tree to which nothing was written. */
+const SYSTEM_NODES = 4
 /** How often the garbage is estimated, in milliseconds. */
 const LOOK_MS = 2000
 /**
@@ -49,13 +55,16 @@ export interface CompactionParts {
   readonly space: Space
   /** The number of entries after which a snapshot of a small tree is due. */
   readonly every: number
+  /** True if no other device or server log can return and ask for old entries. */
+  readonly isLocal: boolean
   readonly wall: () => number
   readonly onFailure: (error: unknown) => void
 }
 
 /**
  * Decides when a snapshot replaces the log. That frees the log's *garbage*: the bytes of data that
- * was overwritten or deleted. The replica continues meanwhile, and no ack waits for a snapshot.
+ * was overwritten or deleted. It also shortens the next start, which replays the log. The replica
+ * continues meanwhile, and no ack waits for a snapshot.
  */
 export class Compaction {
   readonly #parts: CompactionParts
@@ -131,15 +140,22 @@ export class Compaction {
   }
 
   #look(now: number): void {
-    const { space } = this.#parts
+    const { space, server, isLocal } = this.#parts
     const isQuiet = this.#bytes - this.#looked.bytes < GAIN_BYTES / 100
     const live = this.#liveBytes()
     const garbage = this.#snapshotBytes + this.#bytes - live
+    // The first look counts too, because the pages of a multi-page site may not live until the
+    // second. An unused ensemble keeps its log, which proves that it may be dropped.
+    const slowsStart =
+      isLocal &&
+      (isQuiet || !Number.isFinite(this.#looked.at)) &&
+      this.#bytes + ENTRY_COST_BYTES * this.#entries > Math.max(live / 2, SHORT_LOG_BYTES) &&
+      server.status().znodes > SYSTEM_NODES
     this.#looked = { at: now, bytes: this.#bytes }
     const gain = Math.max(live / 4, space.isShort ? GAIN_BYTES / 10 : GAIN_BYTES)
     // A busy log is compacted early only where space is limited, while a snapshot still fits.
     const isEager = isQuiet || Number.isFinite(space.free)
-    this.#isWasteful = this.#entries > 0 && garbage > (isEager ? gain : Math.max(3 * live, LOG_BYTES))
+    this.#isWasteful = slowsStart || (this.#entries > 0 && garbage > (isEager ? gain : Math.max(3 * live, LOG_BYTES)))
     this.#largest = Math.max(this.#largest, live)
     if (space.isShort || this.#largest - live > gain) {
       this.#largest = live

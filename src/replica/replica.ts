@@ -95,13 +95,13 @@ export class Replica implements RunningReplica {
   readonly nodeAt = (path: string): AppliedNode | null => this.#server.nodeAt?.(path) ?? null
 
   constructor(options: ReplicaOptions) {
-    const { recovered, server, platform, log, listener, snapshotEvery = 20_000 } = options
+    const { recovered, server, platform, log, listener, isLocal = false, snapshotEvery = 20_000 } = options
     this.#options = { log, listener }
     this.#server = server
     this.#platform = platform
     this.#links = new PeerLinks(platform)
     this.#clock = new ReplicaClock(platform)
-    this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
+    this.#ticker = new Ticker(platform, () => this.#tick())
     this.#turnBeganAt = this.#clock.now()
     this.#announcer = new Announcer(options.listener)
     this.#digests = new DigestWatch(server)
@@ -132,7 +132,7 @@ export class Replica implements RunningReplica {
     this.#disk = new Disk(log, recovered, (fact) => this.#enqueue(fact), space)
     const onFailure = (error: unknown): void => this.#disk.fail(error)
     const wall = (): number => platform.wall()
-    this.#compaction = new Compaction({ log, server, peer, space, every: snapshotEvery, wall, onFailure })
+    this.#compaction = new Compaction({ log, server, peer, space, every: snapshotEvery, isLocal, wall, onFailure })
     this.#compaction.restored(recovered.snapshot)
     this.#compaction.delivered(deliverRecovered(server, recovered))
     if (recovered.lostJournal) listener.notice('WentBackwards', JOURNAL_LOST)
@@ -274,6 +274,13 @@ export class Replica implements RunningReplica {
     })
   }
 
+  #tick(): void {
+    this.#inbox.push({ kind: 'ticked', now: this.#clock.now() })
+    // A resting replica has no batch to wait for, so it saves the message that schedules a turn.
+    if (this.#ticker.rests && !this.#isTurnScheduled) this.#turn()
+    else this.#scheduleTurn()
+  }
+
   #enqueue(item: InboxItem): void {
     if (this.#ended) return
     this.#inbox.push(item)
@@ -311,7 +318,7 @@ export class Replica implements RunningReplica {
         this.#step({ kind: 'woke', now, gap })
       }
       this.#turnBeganAt = now
-      if (this.#ticker.isDue(now)) this.#handle({ kind: 'ticked', now }, now)
+      if (this.#ticker.isDue(now) && this.#inbox[0]?.kind !== 'ticked') this.#handle({ kind: 'ticked', now }, now)
       const inbox = this.#inbox
       this.#inbox = []
       for (const item of inbox) {
@@ -336,7 +343,7 @@ export class Replica implements RunningReplica {
       )
     }
     this.#clock.turnEnded(now)
-    this.#ticker.turnEnded(this.#peer)
+    this.#ticker.turnEnded(this.#peer, now, this.pageSession)
   }
 
   /** True after a gap in this leader's clock, until a quorum has confirmed that it still leads. */
@@ -410,6 +417,7 @@ export class Replica implements RunningReplica {
         }
         return
       default:
+        if (item.kind !== 'received' || (item.message.kind === 'pong' && item.message.leaves)) this.#ticker.alert(now)
         this.#step(item)
         if (item.kind === 'received' && item.message.kind === 'snapshotChunk') this.#onSnapshotChunk(item, now)
     }
@@ -476,6 +484,7 @@ export class Replica implements RunningReplica {
       case 'closeLink':
         return this.#links.close(order.link, order.reason)
       case 'write':
+        this.#ticker.alert(this.#turnBeganAt)
         return this.#disk.write(order, this.#server)
       case 'deliver':
         this.#compaction.delivered(order.entries)

@@ -3,51 +3,74 @@ import type { Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 
 /**
- * True if the replica *rests*: it is an observer that has caught up, and so needs clock ticks only
- * for heartbeats.
+ * A voter keeps its short ticks for this many milliseconds after an event. That covers the timeouts
+ * that follow the end of a tab.
  */
-const rests = ({ role }: Readonly<Peer>): boolean =>
+const ALERT_MS: number = TIMES.reloadGrace + TIMES.heartbeat
+
+/** True for an observer that has caught up. */
+const observes = ({ role }: Readonly<Peer>): boolean =>
   role.kind === 'following' && role.mode === 'observer' && role.phase === 'broadcast'
+
+/** True if the role is established, and is not changing the voters or the leader. */
+const isSettled = ({ role }: Readonly<Peer>): boolean =>
+  role.kind !== 'looking' &&
+  role.phase === 'broadcast' &&
+  (role.kind === 'following' || (role.voterChange ?? role.handingOver ?? role.late) === null)
 
 /**
  * True if the worker should forward this tick to its page, which uses ticks to open connections. A
- * hidden page whose replica rests has none to open, and gets only every fourth tick.
+ * hidden page whose replica observes has none to open, and gets only every fourth tick.
  */
 export const wakesPage = (peer: Readonly<Peer>, tick: number): boolean =>
-  tick % 4 === 0 || !peer.visibility.hidden || !rests(peer)
+  tick % 4 === 0 || !peer.visibility.hidden || !observes(peer)
 
 /**
- * Schedules a replica's clock ticks, normally every `TIMES.tick` milliseconds. But among many tabs
- * most replicas rest, and waking a worker costs more than the work that it then does. So the timer
- * of a resting replica fires only once per heartbeat, and its other ticks piggyback on turns
- * (iterations of the replica's loop) that run anyway.
+ * Schedules a replica's clock ticks, every `TIMES.tick` milliseconds unless it *rests*. Waking a
+ * worker costs more than the work that it then does. So the timer of a resting replica fires only
+ * once per heartbeat, and its other ticks piggyback on turns (iterations of the replica's loop) that
+ * run anyway. An observer rests once it has caught up, and a voter while nothing happens.
  */
 export class Ticker {
-  readonly #every: Platform['every']
+  readonly #platform: Pick<Platform, 'every'>
   readonly #wake: () => void
-  #stop: (() => void) | null = null
-  #rests = false
+  #stopSlow: (() => void) | null = null
+  /** Null while the replica rests. */
+  #stopFast: (() => void) | null = null
+  #eventAt = 0
   #tickedAt = 0
   #reportedAt = 0
 
   constructor(platform: Pick<Platform, 'every'>, wake: () => void) {
-    this.#every = (ms, tick) => platform.every(ms, tick)
+    this.#platform = platform
     this.#wake = wake
   }
 
+  get rests(): boolean {
+    return this.#stopSlow !== null && this.#stopFast === null
+  }
+
   start(): void {
-    this.#stop = this.#every(TIMES.tick, this.#wake)
+    // This timer always runs, because a new one may skip a beat to align with the worker's others.
+    this.#stopSlow = this.#platform.every(TIMES.heartbeat, () => this.rests && this.#wake())
+    this.#stopFast = this.#platform.every(TIMES.tick, this.#wake)
     this.#wake()
   }
 
   stop(): void {
-    this.#stop?.()
-    this.#stop = null
+    this.#stopFast?.()
+    this.#stopSlow?.()
+    this.#stopSlow = null
+  }
+
+  /** Records an event that ends a voter's rest: a write, or a change of a link, peer or page. */
+  alert(now: number): void {
+    this.#eventAt = now
   }
 
   /** True if the turn that starts now must begin with a tick. */
   isDue(now: number): boolean {
-    return this.#rests && now - this.#tickedAt >= TIMES.tick
+    return this.rests && now - this.#tickedAt >= TIMES.tick
   }
 
   /**
@@ -57,7 +80,7 @@ export class Ticker {
   ticked(now: number): number {
     const passed = Math.min(now - this.#tickedAt, TIMES.heartbeat)
     this.#tickedAt = now
-    return this.#rests ? passed / TIMES.tick : 1
+    return this.rests ? passed / TIMES.tick : 1
   }
 
   /**
@@ -65,19 +88,19 @@ export class Ticker {
    */
   reports(now: number): boolean {
     // The timer of a resting replica may fire slightly early.
-    const isTime = now - this.#reportedAt >= TIMES.heartbeat - (this.#rests ? TIMES.tick : 0)
+    const isTime = now - this.#reportedAt >= TIMES.heartbeat - (this.rests ? TIMES.tick : 0)
     if (isTime) this.#reportedAt = now
     return isTime
   }
 
   /**
    * Must be called after each turn. Adjusts the timer if the replica has started or stopped
-   * resting.
+   * resting. No replica rests while its page's holds are urgent, so that they abort on time.
    */
-  turnEnded(peer: Readonly<Peer>): void {
-    if (this.#stop === null || rests(peer) === this.#rests) return
-    this.#rests = !this.#rests
-    this.#stop()
-    this.#stop = this.#every(this.#rests ? TIMES.heartbeat : TIMES.tick, this.#wake)
+  turnEnded(peer: Readonly<Peer>, now: number, holds: { readonly isUrgent: boolean }): void {
+    const rests = (observes(peer) || (now - this.#eventAt > ALERT_MS && isSettled(peer))) && !holds.isUrgent
+    if (this.#stopSlow === null || rests === this.rests) return
+    this.#stopFast?.()
+    this.#stopFast = rests ? null : this.#platform.every(TIMES.tick, this.#wake)
   }
 }

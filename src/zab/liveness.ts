@@ -15,6 +15,7 @@ import { judgeTrees } from './digests.ts'
 import { candidateLost, decide, lookingOnTick, NO_LOG, notifyNewLink } from './election.ts'
 import type { HowGone, Order, PeerAbout } from './facts.ts'
 import { tryHandOver } from './handover.ts'
+import { isHeartbeatDue } from './heartbeat.ts'
 import { configOf } from './history.ts'
 import { writeProgress } from './known-progress.ts'
 import { countingLearner } from './learner.ts'
@@ -173,11 +174,11 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
     if (peer.now - role.since > timing.establish * peer.patience) giveUpWaiting(peer, 'not established in time', orders)
     return
   }
-  if (peer.now - role.pingedAt >= timing.heartbeat) pingAll(peer, role, orders)
+  if (isHeartbeatDue(peer, role.pingedAt)) pingAll(peer, role, orders)
   if (role.late !== null) return lateOnTick(peer, role, role.late.since, orders)
   // These steps run once per heartbeat interval. They cannot use `pingedAt` as their timer, because
   // each client's `sync` also sends pings, which would keep postponing them.
-  if (peer.now - role.progressWrittenAt >= timing.heartbeat) {
+  if (isHeartbeatDue(peer, role.progressWrittenAt)) {
     role.progressWrittenAt = peer.now
     // Store what the voters have acknowledged, drop silent learners, and step down if there is a
     // second leader that takes precedence.

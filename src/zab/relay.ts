@@ -19,6 +19,7 @@ import { forwardRequests } from './broadcast.ts'
 import { quarantineContradicting, recordContradiction } from './digests.ts'
 import { currentNotification } from './election.ts'
 import type { Order } from './facts.ts'
+import { isHeartbeatDue } from './heartbeat.ts'
 import { configOf, configZxid, entriesBetween } from './history.ts'
 import { type Learner, makeLearner, sendToLearner } from './learner.ts'
 import { isVoter } from './membership.ts'
@@ -232,10 +233,10 @@ function synchronize(peer: Peer, role: Following, learner: Learner, orders: Orde
  */
 export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { relay } = role
-  const { heartbeat, steady } = peer.options.timing
+  const { steady } = peer.options.timing
   // If an observer's tree has differed from this replica's for too long, make it fetch a snapshot.
   quarantineContradicting(peer, relay.learners, orders)
-  if (relay.learners.size === 0 || peer.now - relay.pingedAt < heartbeat) return
+  if (relay.learners.size === 0 || !isHeartbeatDue(peer, relay.pingedAt)) return
   relay.pingedAt = peer.now
   relay.token++
   const asks = relay.wanted && peer.now - relay.askedAt >= steady

@@ -6,8 +6,8 @@ import { makeHistory } from '../../../src/zab/history.ts'
 
 const MIB = 2 ** 20
 
-function stage(dataBytes: number, free = Number.POSITIVE_INFINITY) {
-  const tree = { znodes: 1, dataBytes }
+function stage(dataBytes: number, free = Number.POSITIVE_INFINITY, { isLocal = false, znodes = 5 } = {}) {
+  const tree = { znodes, dataBytes }
   const space = { free, logs: 1, measureIfOlder: () => true }
   const seen = { saved: 0, failures: 0, sweeps: 0 }
   const log = { saveSnapshot: async () => ++seen.saved, deleteUnneeded: async () => ++seen.sweeps }
@@ -18,6 +18,7 @@ function stage(dataBytes: number, free = Number.POSITIVE_INFINITY) {
     server: { status: () => tree, snapshot: () => [] },
     peer: { delivered: 1, pending: [], history, links: new Map(), role: { kind: 'leading' }, durable: {} },
     every: 20_000,
+    isLocal,
     wall: () => 0,
     onFailure: () => seen.failures++,
   } as unknown as CompactionParts)
@@ -81,3 +82,27 @@ test.each([9e6, Number.POSITIVE_INFINITY])(
     expect(seen).toMatchObject({ saved: 1, sweeps: 2 })
   },
 )
+
+const smallEntries = (length: number) =>
+  Array.from({ length }, () => ({ zxid: 1 as Zxid, kind: 'txn', bytes: new Uint8Array(100) }) as const)
+
+test.each([
+  ['replaces a long log within one browser', { isLocal: true }, 1],
+  ['keeps the log that another device may need', { isLocal: false }, 0],
+  ['keeps the log that proves an ensemble unused', { isLocal: true, znodes: 4 }, 0],
+])('a page that lives for only one turn %s', (_, options, saved) => {
+  const { compaction, seen } = stage(1000, undefined, options)
+  compaction.delivered(smallEntries(300))
+  compaction.turnEnded(0)
+  expect(seen.saved).toBe(saved)
+})
+
+test.each([1e5, 4e6, 20e6])('the snapshots of a quiet tree of %d bytes cost under 5 kB per write', async (size) => {
+  const { compaction, seen, after } = stage(size, undefined, { isLocal: true })
+  for (let i = 0; i < 50; i++) {
+    compaction.delivered(smallEntries(99))
+    await after(100)
+  }
+  expect(seen.saved).toBeGreaterThan(0)
+  expect((seen.saved * size) / 5000).toBeLessThan(5000)
+})

@@ -1,4 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { connectedLimit } from '../../../src/base/hold-timeouts.ts'
+import { TIMES } from '../../../src/base/limits.ts'
 import { workerPlatform } from '../../../src/replica/service/worker-platform.ts'
 import { wakesPage } from '../../../src/replica/ticker.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
@@ -44,7 +46,49 @@ test('an observer wakes four times a second, keeps short sessions alive, and spe
   expect((await observer.replica.inspect()).serving).toBe(true)
   await time.advance(800)
   expect((await observer.replica.inspect()).serving).toBe(false)
-  expect(await ringsIn(1000)).toBe(20)
+  expect(await ringsIn(1000)).toBe(20 + 4)
+})
+
+test('idle voters tick once per heartbeat, and speed up when a tab ends', async () => {
+  const { time, tabs } = await threeVoters()
+  await during(time, tabs[1].client(2000).create('/mine', null, { mode: 'ephemeral' }))
+  await time.advance(5000)
+  const ticks = vi.spyOn(tabs[0].replica.pageSession, 'ticked')
+  const pings = vi.spyOn(tabs[0].links[0] as ByteChannel, 'send')
+  await time.advance(10_000)
+  expect([ticks.mock.calls.length, pings.mock.calls.length]).toEqual([40, 40])
+  expect(tabs[0].replica.nodeAt('/mine')).not.toBeNull()
+  ticks.mockClear()
+  tabs[0].replica.peerGone(tabs[2].id, 'died')
+  await time.advance(2000)
+  expect(ticks.mock.calls.length).toBeGreaterThanOrEqual(39)
+})
+
+test.each([0, 70, 140, 210])('resting followers notice a silent leader within a heartbeat (+%i ms)', async (phase) => {
+  const { time, tabs } = await threeVoters()
+  await time.advance(5000 + phase)
+  for (const end of tabs[0].links) vi.spyOn(end, 'send').mockReturnValue(undefined as never)
+  await time.advance(TIMES.silence + TIMES.heartbeat + 1)
+  for (const { replica } of tabs.slice(1)) expect((await replica.inspect()).leader).not.toBe(1)
+})
+
+test.each([2000, 2100, 2200])('a resting replica aborts the holds of a session of %i ms on time', async (timeout) => {
+  const { time, observer } = await leaderAndObserver()
+  const client = observer.client(timeout)
+  await during(time, client.create('/mine'))
+  let confirmedAt = 0
+  let abortedAt = Number.POSITIVE_INFINITY
+  observer.replica.pageSession.keep(client.sessionId, true)
+  observer.replica.pageSession.onconfirmed = (age) => {
+    if (age === null) abortedAt = time.now()
+    else confirmedAt = time.now() - age
+  }
+  await time.advance(5000)
+  // The replica still hears its leader, so only the missing confirmations can end the holds.
+  for (const end of observer.links) vi.spyOn(end, 'send').mockReturnValue(undefined as never)
+  await time.advance(timeout)
+  expect(abortedAt - confirmedAt).toBeGreaterThanOrEqual(connectedLimit(timeout))
+  expect(abortedAt - confirmedAt).toBeLessThanOrEqual(connectedLimit(timeout) + TIMES.tick)
 })
 
 test("a hidden page gets one of its worker's ticks in four, but only while its replica observes", async () => {
