@@ -18,6 +18,9 @@ import { committedOf, type Recovered, type StoredChange } from './txn-log.ts'
  * | 16 | the zxid known to be committed (a double) |
  * | 24 | the entries, encoded as in an IndexedDB record |
  *
+ * An observer does not flush its records, and marks them by a negative generation. A power cut may
+ * damage any of them, which loses nothing that was acknowledged. Releases up to 0.7 ignore them.
+ *
  * A length of 0 marks the end; what follows it is stale. The file is overwritten from the start
  * after each move, because a flush is faster if the file's size has not changed.
  */
@@ -69,7 +72,8 @@ export interface Tail {
  * acknowledged. `lost` is set if acknowledged entries may be missing, which happens in three cases.
  * The file was deleted (`file` is null). Or there is a gap in the zxids. Or a damaged record is
  * followed by a record with newer entries. If the following record has only old entries, it is left
- * over from before the file was last overwritten, and proves nothing.
+ * over from before the file was last overwritten, and proves nothing. Nor does an unflushed record
+ * after a gap or damage.
  */
 export function journalTail(file: Uint8Array | null, generation: number, last: Zxid): Tail {
   const entries: Entry[] = []
@@ -83,10 +87,11 @@ export function journalTail(file: Uint8Array | null, generation: number, last: Z
     if (end === at + HEADER_BYTES) break
     if (end > file.length || checksum(file.subarray(at + 8, end)) !== view.getUint32(at + 4))
       return tail(firstZxid(view, end, generation) > previous)
-    if (view.getFloat64(at + 8) !== generation) break
+    const written = view.getFloat64(at + 8)
+    if (Math.abs(written) !== generation) break
     for (const entry of decodeEntries(file.subarray(at + HEADER_BYTES, end))) {
       if (entry.zxid <= previous) continue
-      if (!follows(previous, entry.zxid)) return tail(true)
+      if (!follows(previous, entry.zxid)) return tail(written > 0)
       entries.push(entry)
       previous = entry.zxid
     }

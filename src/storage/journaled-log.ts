@@ -86,7 +86,8 @@ const STRICT = { relaxed: false, committed: 0 as Zxid }
  * that the journal holds.
  *
  * The guarantee of `write` is the same on both paths: it resolves only when the entries are on
- * disk, and only then does the replica acknowledge them.
+ * disk, and only then does the replica acknowledge them. An observer's relaxed writes are the
+ * exception. The next strict write goes to IndexedDB, and makes them durable too.
  *
  * Only one of the two receives entries at a time. So a crash preserves a prefix of the writes: the
  * log in IndexedDB, and the journal's records that follow it (see `journalTail`).
@@ -122,7 +123,7 @@ export class JournaledLog implements TxnLog {
   #hasOpened = false
   /** The number of IndexedDB writes in progress. */
   #writing = 0
-  /** True if the last IndexedDB write was not fsynced, so a power cut may still lose it. */
+  /** True if the last write was not fsynced, so a power cut may still lose it. */
   #relaxed = false
   /** Cancels the timer after which the journal is moved into IndexedDB. */
   #cancelMove: (() => void) | null = null
@@ -156,10 +157,10 @@ export class JournaledLog implements TxnLog {
     changes: readonly DurableChange[],
     options: { readonly relaxed: boolean; readonly committed: Zxid },
   ): boolean {
-    const entries = options.relaxed ? null : this.#entriesForJournal(changes)
+    const entries = this.#entriesForJournal(changes, options.relaxed)
     if (entries === null) return false
     try {
-      this.#append(entries, options.committed)
+      this.#append(entries, options)
       return true
     } catch {
       this.#abandonFile()
@@ -191,10 +192,11 @@ export class JournaledLog implements TxnLog {
   }
 
   /** Returns the entries that these changes append, or null if they must go to IndexedDB. */
-  #entriesForJournal(changes: readonly DurableChange[]): Entry[] | null {
-    // A journal record must continue what is durable in IndexedDB, so no write there may be in
-    // progress or unsynced.
-    if (this.#file === null || this.#allowedSince === null || this.#writing > 0 || this.#relaxed) return null
+  #entriesForJournal(changes: readonly DurableChange[], relaxed: boolean): Entry[] | null {
+    // A journal record continues IndexedDB, so no write there may be in progress. A flushed record
+    // must not follow an unsynced write.
+    if (this.#file === null || this.#allowedSince === null || this.#writing > 0 || (this.#relaxed && !relaxed))
+      return null
     if (this.#bytes >= FULL_BYTES || this.#parts.now() < this.#restsUntil) return null
     const found: Entry[] = []
     let last = this.#last
@@ -204,6 +206,8 @@ export class JournaledLog implements TxnLog {
         // Entries of the kinds `config` and `format` must go to IndexedDB, where every library
         // version looks for them.
         if (entry.kind !== 'txn' || !follows(last, entry.zxid)) return null
+        // A power cut may leave a gap before an unflushed record, which a new epoch would hide.
+        if (relaxed && entry.zxid !== last + 1) return null
         found.push(entry)
         last = entry.zxid
       }
@@ -211,13 +215,14 @@ export class JournaledLog implements TxnLog {
     return found.length > 0 && recordLength(found) <= RECORD_BYTES_MAX ? found : null
   }
 
-  #append(entries: readonly Entry[], committed: Zxid): void {
+  #append(entries: readonly Entry[], { relaxed, committed }: Parameters<TxnLog['write']>[1]): void {
     const file = this.#file as JournalFile
     this.#buffer ??= new Uint8Array(RECORD_BYTES_MAX)
-    const record = journalRecord(this.#generation, committed, entries, this.#buffer)
+    const record = journalRecord(relaxed ? -this.#generation : this.#generation, committed, entries, this.#buffer)
     const began = this.#parts.now()
     if (file.write(record, { at: this.#bytes }) < record.length) throw new Error('the disk is full')
-    file.flush()
+    if (!relaxed) file.flush()
+    this.#relaxed = relaxed
     const ended = this.#parts.now()
     if (ended - began > SLOW_MS) this.#restsUntil = ended + REST_MS
     this.#bytes += record.length - END_BYTES

@@ -50,10 +50,22 @@ export function journalFile(disk: DiskState, fails: () => boolean, onFlushed: ()
   }
 }
 
+/** Real sectors are larger, but so are real records. */
+const SECTOR_BYTES = 64
+
+/** Returns the flushed file with a random subset of the sectors that were written since. */
+function afterPowerCut(durable: Uint8Array, latest: Uint8Array, random: () => Random): Uint8Array {
+  if (durable === latest) return durable
+  let file = durable
+  for (let at = 0; at < latest.length; at += SECTOR_BYTES)
+    if (random().is(0.6)) file = spliced(file, at, latest.subarray(at, at + SECTOR_BYTES))
+  return file
+}
+
 /** Ends the process, perhaps in the middle of a record. A power cut loses what was not flushed. */
 export function crashJournal(disk: DiskState, random: () => Random): void {
   if (disk.journal === 0) return
-  if (random().is(0.5)) disk.file = flushed.get(disk) ?? disk.file
+  if (random().is(0.5)) disk.file = afterPowerCut(flushed.get(disk) ?? disk.file, disk.file, random)
   if (random().is(0.5))
     disk.file = spliced(disk.file, ends.get(disk) ?? disk.file.length, random().bytes(random().int(1, 40)))
 }

@@ -20,14 +20,14 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'storage/journal',
-    edits: [edit('journal', 'if (view.getFloat64(at + 8) !== generation) break', '')],
+    edits: [edit('journal', 'if (Math.abs(written) !== generation) break', '')],
   },
   {
     name: 'journal-overtakes-indexeddb',
     why: 'the journal is written while a write to IndexedDB is under way, so a crash may keep only the later one',
     harness: 'journal',
     budget: 400,
-    edits: [edit('journaled-log', 'this.#writing > 0 || this.#relaxed', 'this.#relaxed')],
+    edits: [edit('journaled-log', 'this.#writing > 0 || (this.#relaxed', '(this.#relaxed')],
   },
   {
     name: 'journal-emptied-unmoved',
@@ -72,7 +72,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'storage/journal',
-    edits: [edit('journal', 'if (!follows(previous, entry.zxid)) return tail(true)', '')],
+    edits: [edit('journal', 'if (!follows(previous, entry.zxid)) return tail(written > 0)', '')],
   },
   {
     name: 'journal-damage-ignored',
@@ -109,7 +109,15 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     why: 'the journal is not flushed, so a power cut takes entries that the replica has acknowledged',
     harness: 'journal',
     budget: 400,
-    edits: [edit('journaled-log', 'file.flush()', '')],
+    edits: [edit('journaled-log', 'if (!relaxed) file.flush()', '')],
+  },
+  {
+    name: 'journal-of-observer-unmarked',
+    why: 'unflushed records look like flushed ones, so a power cut demotes an observer',
+    harness: 'test',
+    budget: 1,
+    shownBy: 'storage/journaled-log',
+    edits: [edit('journaled-log', 'relaxed ? -this.#generation : this.#generation', 'this.#generation')],
   },
   {
     name: 'journal-refused-but-acknowledged',

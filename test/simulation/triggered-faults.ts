@@ -44,6 +44,8 @@ export class TriggeredFaults {
   readonly #injector: FaultInjector
   readonly #scene: Scene
   #armed: TriggeredFault[] = []
+  /** The observers that crash just before or after the write that promotes them. */
+  readonly #promoted = new Map<Node, 'issue' | 'stored'>()
 
   constructor(injector: FaultInjector, scene: Scene) {
     this.#injector = injector
@@ -59,6 +61,7 @@ export class TriggeredFaults {
 
   disarm(): void {
     this.#armed = []
+    this.#promoted.clear()
   }
 
   /**
@@ -67,6 +70,7 @@ export class TriggeredFaults {
    */
   onSend(from: ReplicaId, to: ReplicaId, messages: readonly Message[]): boolean {
     if (this.#armed.length === 0) return true
+    if (messages.some(({ kind }) => kind === 'candidate')) this.#onPromotion(this.#scene.nodes[to - 1])
     const struck = this.#due((place) => place.kind === 'send' && messages.some(({ kind }) => kind === place.message))
     if (struck === null) return true
     const [sender, receiver] = [this.#scene.nodes[from - 1], this.#scene.nodes[to - 1]]
@@ -90,7 +94,20 @@ export class TriggeredFaults {
     return true
   }
 
+  /** An observer's journal is not flushed, so a power cut is most dangerous as it becomes a voter. */
+  #onPromotion(node: Node | undefined): void {
+    if (node === undefined || node.options.disk.journal === 0) return
+    const random = this.#scene.world.random('journal')
+    if (random.is(0.5)) this.#promoted.set(node, random.pick(['issue', 'stored'] as const))
+  }
+
   onWrite(node: Node, kind: 'issue' | 'stored'): void {
+    const role = this.#promoted.get(node) === kind ? node.replica?.peer.role : undefined
+    if (role?.kind === 'following' && role.mode === 'follower') {
+      this.#promoted.delete(node)
+      this.#scene.say(`ambush at ${kind} of the promotion of ${node.id}: crash`)
+      this.#soon(node, () => this.#injector.crash(node, this.#scene.world.random('journal')))
+    }
     if (this.#armed.length === 0) return
     const struck = this.#due((place) => place.kind === kind)
     if (struck === null) return

@@ -90,6 +90,13 @@ describe('the tail that a journal holds', () => {
     expect(journalTail(null, GENERATION, z(1, 3))).toMatchObject({ entries: [], lost: true })
   })
 
+  it('lacks nothing that was acknowledged if unflushed records follow a gap, or a released build reads them', () => {
+    const unflushed = journalRecord(-GENERATION, z(1, 4), run(1, 4, 5))
+    expect(journalTail(unflushed, GENERATION, z(1, 3))).toMatchObject({ entries: run(1, 4, 5), lost: false })
+    expect(journalTail(unflushed, GENERATION, z(1, 2))).toMatchObject({ entries: [], lost: false })
+    expect(releasedTail(unflushed, GENERATION, z(1, 3))).toMatchObject({ entries: [], lost: false })
+  })
+
   it('is empty if the file is of another generation, because the log was truncated since', () => {
     expect(journalTail(file, GENERATION + 1, z(1, 3))).toMatchObject({ entries: [], lost: false })
   })

@@ -104,7 +104,6 @@ it('`writeNow` has txns on the disk when it returns, and writes nothing that mus
   const bytes = file()
   expect([flushes, bytes > 0]).toEqual([1, true])
   const next = [{ kind: 'append', entries: [entry(1, 3)] }] as const
-  expect(log.writeNow?.(next, { ...STRICT, relaxed: true })).toBe(false)
   expect(log.writeNow?.([...next, { kind: 'acceptedEpoch', epoch: 2 }], STRICT)).toBe(false)
   expect(log.writeNow?.([{ kind: 'append', entries: [entry(1, 3, 'format')] }], STRICT)).toBe(false)
   expect([flushes, file()]).toEqual([1, bytes])
@@ -233,4 +232,28 @@ it('the journal is not used while the log lacks the record that keeps earlier bu
   await write(log, entry(0, 2, 'config'))
   await write(log, entry(0, 3))
   expect(file()).toBeGreaterThan(0)
+})
+
+const observe = (log: TxnLog, ...entries: Entry[]) =>
+  log.writeNow?.([{ kind: 'append', entries }], { ...STRICT, relaxed: true })
+
+it("an observer's writes go to the journal, and its first strict write moves them into IndexedDB", async () => {
+  const { open, inDatabase } = await logWithJournal()
+  const { log } = await open()
+  expect(observe(log, entry(1, 1))).toBe(false)
+  await log.write([{ kind: 'append', entries: [entry(1, 1)] }], { ...STRICT, relaxed: true })
+  expect([observe(log, entry(1, 2)), (await inDatabase()).last]).toEqual([true, makeZxid(1, 1)])
+  await write(log, entry(1, 3))
+  expect((await inDatabase()).last).toBe(makeZxid(1, 3))
+  expect(observe(log, entry(1, 4))).toBe(true)
+  expect((await open()).recovered).toMatchObject({ entries: [MARK, ...run(1, 1, 4)], demoted: false })
+})
+
+it("a power cut in the middle of an observer's journal shortens its log, and does not demote it", async () => {
+  const { open, journals, file } = await logWithJournal()
+  const { log } = await open()
+  for (const one of run(0, 2, 4)) expect(observe(log, one)).toBe(true)
+  const middle = Math.floor(file() / 2)
+  for (const { bytes } of journals.files.values()) bytes.fill(0xee, middle, middle + 4)
+  expect((await open()).recovered).toMatchObject({ entries: [MARK, entry(0, 2)], demoted: false })
 })
