@@ -4,18 +4,21 @@
 //
 // To *claim* a log is to take ownership of it. A *fork* is a new ensemble that starts with another
 // one's data. The *journal* is a file with the newest entries, which are not in IndexedDB yet.
+import type { IDBPDatabase } from 'idb'
+import { owned } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
-import { transact } from '../base/transactions.ts'
+import { oneAtATime, transact } from '../base/transactions.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
+import { HIGHEST_FORMAT } from '../zab/membership.ts'
 import type { ClaimOptions } from './claim.ts'
 import { withTail } from './journal.ts'
 import { type JournalFiles, OPFS } from './journal-files.ts'
 import type { HeldLock } from './locks.ts'
 import type { Identity } from './names.ts'
 import { type ReadOptions, readLog, readTail, recordEntries } from './recover.ts'
-import type { Database } from './schema.ts'
+import type { Database, IdentityRecord } from './schema.ts'
 import type { DemandReadable, Recovered } from './txn-log.ts'
 
 /**
@@ -79,39 +82,51 @@ export interface Survey {
   readonly failures: readonly UnreadableLog[]
 }
 
-type SurveyOptions = Pick<ClaimOptions, 'votersOf' | 'demandReadable' | 'isUnused' | 'journals' | 'onRead'>
+type SurveyOptions = Pick<ClaimOptions, 'votersOf' | 'demandReadable' | 'isUnused' | 'journals' | 'onRead' | 'fork'>
+
+/** What a survey learns from one log. */
+type Summary = Omit<IdentityCandidate, 'local' | 'release'>
+
+/** The key of a log's summary in its store `state`. Only a reader of the same format trusts it. */
+const SUMMARY_KEY = `summary ${HIGHEST_FORMAT}`
 
 /**
- * Reads the logs whose locks this worker holds, without their snapshots. Returns the candidates
+ * Summarizes the logs whose locks this worker holds, all concurrently. Returns the candidates
  * best first: voters before other replicas, then the log with the newest entries. The caller must
  * release the locks of the candidates and of the unfinished databases. A log that cannot be read
  * (damaged, or of a newer schema or format) is left untouched, and its lock is released.
  */
 export async function surveyFree(
   local: readonly LocalIdentity[],
-  { votersOf, demandReadable, isUnused, journals, onRead }: SurveyOptions,
+  options: SurveyOptions,
   open: (identity: Identity) => Promise<Database>,
 ): Promise<Survey> {
   const readable: IdentityCandidate[] = []
   const unfinished: Pick<IdentityCandidate, 'local' | 'release'>[] = []
   const failures: UnreadableLog[] = []
-  for (const one of local) {
-    if (one.lock === null) continue
-    const lock = one.lock
+  // A fork, or the deletion of its parent, may drop data, so it relies on no stored summary.
+  const remembers =
+    options.fork === undefined &&
+    local.length > 1 &&
+    local.every(({ identity }) => identity.ensemble === local[0]?.identity.ensemble)
+  // Only one whole log is in memory at a time.
+  const inTurn = oneAtATime()
+  const survey = async (one: LocalIdentity): Promise<void> => {
+    const { identity, lock } = one
+    if (lock === null) return
     try {
-      const reading = { demandReadable, onRead, snapshot: false }
-      const recovered = await readAndClose(await open(one.identity), reading, journals)
+      const db = await open(identity)
+      const read = () => inTurn(() => readSummary(db, options))
+      const summary = await (remembers ? storedSummary(db, read) : read()).finally(() => db.close())
       const held = { local: one, release: () => lock.release() }
-      if (recovered === null) unfinished.push(held)
-      else {
-        const unused = recovered.base === ZXID_NONE && isUnused?.(recovered) === true
-        readable.push({ ...summaryOf(recovered), unused, ...held })
-      }
+      if (summary === null) unfinished.push(held)
+      else readable.push({ ...summary, ...held })
     } catch (error) {
-      failures.push({ ensemble: one.identity.ensemble, error })
+      failures.push({ ensemble: identity.ensemble, error })
       lock.release()
     }
   }
+  await Promise.all(local.map(survey))
   // A log's own configuration may be outdated, so judge who votes by the newest one of its
   // ensemble.
   const newest = new Map<EnsembleId, Entry>()
@@ -121,7 +136,7 @@ export async function surveyFree(
   }
   const voting = (candidate: IdentityCandidate): boolean => {
     const config = newest.get(candidate.local.identity.ensemble)
-    return config !== undefined && votersOf(config).includes(candidate.local.identity.replica)
+    return config !== undefined && options.votersOf(config).includes(candidate.local.identity.replica)
   }
   const candidates = readable.map((candidate) => ({ ...candidate, voter: voting(candidate) })).sort(byPreference)
   return { candidates, unfinished, failures }
@@ -132,19 +147,15 @@ export async function surveyFree(
  * identity. Rejects if the log cannot be read, with `UpdateNeeded` if this version does not know
  * its format.
  */
-export async function readAndClose(
-  db: Database,
-  options: ReadOptions,
-  journals: JournalFiles = OPFS,
-): Promise<Recovered | null> {
-  try {
-    const found = await readLog(db, options)
-    if (found === null) return null
-    const tail = await readTail(found, journals)
-    return tail === null ? found.recovered : withTail(found.recovered, tail)
-  } finally {
-    db.close()
-  }
+export function readAndClose(db: Database, options: ReadOptions, journals?: JournalFiles): Promise<Recovered | null> {
+  return readWithJournal(db, options, journals).finally(() => db.close())
+}
+
+async function readWithJournal(db: Database, options: ReadOptions, journals = OPFS): Promise<Recovered | null> {
+  const found = await readLog(db, options)
+  if (found === null) return null
+  const tail = await readTail(found, journals)
+  return tail === null ? found.recovered : withTail(found.recovered, tail)
 }
 
 /**
@@ -213,16 +224,42 @@ async function readUnlessUsed(
   }
 }
 
-function summaryOf(recovered: Recovered): Omit<IdentityCandidate, 'local' | 'unused' | 'release'> {
+/**
+ * Calls `read` only once for a closed tab's log, and stores the result beside the log. That
+ * is valid until the next claim, because every release raises the incarnation before it writes.
+ */
+async function storedSummary(db: Database, read: () => Promise<Summary | null>): Promise<Summary | null> {
+  const untyped = db as unknown as IDBPDatabase
+  const [identity, stored]: [IdentityRecord?, Summary?] = await transact(
+    () => untyped.transaction(['identity', 'state']),
+    (tx) => Promise.all([tx.objectStore('identity').get('identity'), tx.objectStore('state').get(SUMMARY_KEY)]),
+  )
+  if (stored && stored.incarnation === identity?.incarnation) return stored
+  const summary = await read()
+  // If this fails, as on a full disk, the next survey reads the log again.
+  if (summary !== null)
+    await transact(
+      () => untyped.transaction('state', 'readwrite', { durability: 'relaxed' }),
+      ({ store }) => store.put(summary, SUMMARY_KEY),
+    ).catch(swallow())
+  return summary
+}
+
+/** Reads a log without its snapshot. Returns null if the database has no identity. */
+async function readSummary(db: Database, options: SurveyOptions): Promise<Summary | null> {
+  const recovered = await readWithJournal(db, { ...options, snapshot: false }, options.journals)
+  if (recovered === null) return null
+  const config = recovered.entries.findLast((entry) => entry.kind === 'config') ?? recovered.baseConfig
   return {
     currentEpoch: recovered.currentEpoch,
     last: recovered.entries.at(-1)?.zxid ?? recovered.base,
     incarnation: recovered.incarnation,
     committed: recovered.committed,
-    config: recovered.entries.findLast((entry) => entry.kind === 'config') ?? recovered.baseConfig,
+    config: config && { ...config, bytes: owned(config.bytes) },
     voter: false,
     demoted: recovered.demoted,
     forked: recovered.forkedFrom !== undefined,
+    unused: recovered.base === ZXID_NONE && options.isUnused?.(recovered) === true,
   }
 }
 

@@ -97,9 +97,11 @@ export interface ClaimOptions extends JournalOptions {
   spareReplica?(ensemble: EnsembleId): Promise<ReplicaId | null>
   /** The failure domain; by default the random id of this browser profile. */
   readonly browser?: string
+  /** True if the page is hidden. Visible pages then claim their replicas first. */
+  readonly isHidden?: boolean | undefined
   /**
-   * Called at most once, if this call has to wait because another page of this browser is claiming
-   * a replica.
+   * Called if this call has to wait because another page of this browser is claiming a replica, and
+   * again whenever it finds that the turn has passed to a further page.
    */
   onWaiting?(): void
   /** Called after `onWaiting`, when the other page is done. */
@@ -160,11 +162,14 @@ async function claimOne(options: ClaimOptions): Promise<Claim> {
   if (databases === undefined) throw new KeeperError('Unsupported', 'IndexedDB is not available in this worker')
   if (typeof databases.databases !== 'function') throw new KeeperError('Unsupported', 'indexedDB.databases is missing')
   if (locks === undefined) throw new KeeperError('Unsupported', 'navigator.locks is not available in this worker')
-  const turn = await waitForTurn(locks, options)
+  const name = bootstrapLock(options.name)
+  // Hidden tabs first queue among themselves, so that a visible one waits for at most one of them.
+  const place = options.isHidden ? await waitForTurn(locks, `${name}:hidden`, options) : null
   try {
-    return await claimInTurn(options, locks, databases)
+    const turn = await waitForTurn(locks, name, options)
+    return await claimInTurn(options, locks, databases).finally(turn.release)
   } finally {
-    turn.release()
+    place?.release()
   }
 }
 
@@ -201,18 +206,32 @@ export async function claimIdentity(
   return openIdentity(identity, lock, options, databases)
 }
 
-/** Takes the lock that lets one worker of this browser at a time claim a replica of this name. */
-async function waitForTurn(locks: Locks, options: ClaimOptions): Promise<HeldLock> {
-  const name = bootstrapLock(options.name)
+/** How often a waiting worker checks that the queue moves, in milliseconds. */
+const QUEUE_LOOK_MS = 1000
+
+/** Takes a lock that lets one worker of this browser at a time claim a replica of this name. */
+async function waitForTurn(locks: Locks, name: string, options: ClaimOptions): Promise<HeldLock> {
   const immediate = await tryLock(locks, name)
   if (immediate !== null) return immediate
   options.onWaiting?.()
+  const findHolder = (): Promise<string | undefined> =>
+    locks.query().then(({ held }) => (held?.find((one) => one.name === name) as LockInfo)?.clientId, swallow())
+  let holder = findHolder()
+  let isWaiting = true
+  const timer = setInterval(async () => {
+    const before = holder
+    holder = findHolder()
+    if ((await before) !== (await holder) && isWaiting) options.onWaiting?.()
+  }, QUEUE_LOOK_MS)
   try {
     const turn = await waitForLock(locks, name, options.signal)
     options.onTurn?.()
     return turn
   } catch (cause) {
     throw new KeeperError('Aborted', 'gave up waiting for another page that opens this ensemble', { cause })
+  } finally {
+    isWaiting = false
+    clearInterval(timer)
   }
 }
 

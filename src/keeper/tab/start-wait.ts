@@ -32,11 +32,18 @@ export function reportWait(
   waitsFor: () => WaitReason,
   tell: (message: string) => void,
   bytesRead = (): number => 0,
+  turns = (): number => 0,
 ): () => void {
   let progress = `${waitsFor()} 0`
   let began = performance.now()
   let reported = ''
+  let seenTurns = 0
   const timer = setInterval(() => {
+    // While the tabs ahead of this one finish their turns, none of them is frozen.
+    if (seenTurns < turns()) {
+      seenTurns = turns()
+      return
+    }
     const what = (globalThis.document as { prerendering?: boolean } | undefined)?.prerendering
       ? 'prerendered'
       : waitsFor()

@@ -117,17 +117,20 @@ export class WorkerHost {
     if (debug) worker.postMessage({ debug: true })
     let waits: WaitReason = 'script'
     let read = 0
+    let turns = 0
     const stopReporting = reportWait(
       options.ensemble,
       () => waits,
       late,
       () => read,
+      () => turns,
     )
     let timer: ReturnType<typeof setTimeout> | undefined
     // Handles the worker's reports during its start: bytes read, or whether it waits for another
     // tab. Any other message shows that its script is running, and starts the timeout for `hello`.
     const receive = ({ data }: MessageEvent<WaitNotice | null>): void => {
       const said = data?.waitsForTab
+      if (said !== undefined && waits === 'tab') turns++
       if (data?.bytesRead !== undefined) {
         read = data.bytesRead
         reading(read, false)
@@ -147,7 +150,7 @@ export class WorkerHost {
       // `start` needs no timeout, because the storage operations have their own. `formerSessions`
       // lists the sessions that other pages of this browser have recorded. The replica closes those
       // whose pages are gone.
-      const terms = { ...options, formerSessions: sessionsOfOthers() }
+      const terms = { ...options, formerSessions: sessionsOfOthers(), isHidden: globalThis.document?.hidden }
       const started = await host.#settle(host.#service.start(terms))
       if (read > 0) reading(read, true)
       return [host, started]

@@ -42,6 +42,8 @@ export interface StartOptions {
   }
   /** Makes `answerOffline` read the newest log of this browser, which may be another tab's. */
   readonly offline?: boolean
+  /** True if the page is hidden as it starts. */
+  readonly isHidden?: boolean
   /** True on a phone. Such a replica votes only if no other one can. */
   readonly phone?: boolean
   /**

@@ -28,3 +28,20 @@ test('each reason is reported once, and none after the end', () => {
   vi.advanceTimersByTime(30_000)
   expect(told).toHaveLength(2)
 })
+
+test('a frozen tab is suspected only once the tabs ahead have stopped taking turns', () => {
+  const tell = vi.fn()
+  let turns = 0
+  const stop = reportWait(
+    'e',
+    () => 'tab',
+    tell,
+    undefined,
+    () => turns,
+  )
+  while (turns++ < 6) vi.advanceTimersByTime(2000)
+  expect(tell).not.toHaveBeenCalled()
+  vi.advanceTimersByTime(6000)
+  expect(tell.mock.calls).toEqual([[expect.stringContaining('may be frozen')]])
+  stop()
+})
