@@ -5,6 +5,7 @@ import type { BrowserContext, Page } from '@playwright/test'
 import type { Keeper } from '../src/index.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
 import { serve } from '../test/browser/serve.ts'
+import { benchPageCosts } from './open-costs.ts'
 import { machine, median } from './report.ts'
 
 const ROUNDS = 5
@@ -74,7 +75,7 @@ async function round(context: BrowserContext, url: string, ensemble: string): Pr
  * Measures `Keeper.open` in built pages of one headless Chromium. Each round has an ensemble of its
  * own.
  */
-export async function benchOpen(): Promise<void> {
+async function benchOpenCall(): Promise<void> {
   const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
   const server = await serve()
   const before = loadavg()
@@ -94,4 +95,11 @@ export async function benchOpen(): Promise<void> {
     await server.close()
     rmSync(profile, { recursive: true, force: true, maxRetries: 5 })
   }
+}
+
+/** `npm run bench -- open` runs everything. Further words choose parts of open-costs.ts. */
+export async function benchOpen(): Promise<void> {
+  const parts = process.argv.slice(3)
+  if (parts.length === 0) await benchOpenCall()
+  await benchPageCosts(parts)
 }

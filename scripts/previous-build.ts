@@ -4,43 +4,16 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { type Plugin, rolldown } from 'rolldown'
-import { build } from 'vite'
 import commits from '../test/fixtures/releases/commits.json' with { type: 'json' }
 import { COMPATIBLE_RELEASES, RELEASES } from '../test/fixtures/releases/releases.ts'
 import { buildInMemory } from './in-memory-build.ts'
+import { buildPage } from './page-build.ts'
 import { withBuildId } from './stamp-build.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 const git = (...args: string[]): Buffer => execFileSync('git', args, { cwd: top, maxBuffer: 2 ** 30 })
-
-/** Builds the library for a page, with its workers and lazy chunks. */
-async function buildPage(source: string, outDir: string): Promise<void> {
-  // Some releases embed the text of their workers, which a plugin of that commit provides.
-  const texts = join(source, 'scripts/worker-texts.ts')
-  const plugins = existsSync(texts) ? [(await import(pathToFileURL(texts).href)).workerTexts()] : []
-  await build({
-    root: source,
-    plugins,
-    configFile: false,
-    base: './',
-    logLevel: 'warn',
-    worker: { format: 'es', rolldownOptions: { output: { entryFileNames: '[name].js' } } },
-    build: {
-      outDir,
-      emptyOutDir: true,
-      target: 'es2022',
-      minify: true,
-      modulePreload: false,
-      rolldownOptions: {
-        input: join(source, 'src/index.ts'),
-        preserveEntrySignatures: 'strict',
-        output: { entryFileNames: 'tabkeeper.js', chunkFileNames: '[name].js', assetFileNames: '[name][extname]' },
-      },
-    },
-  })
-}
 
 /** Node starts no Web Worker, so its fixtures leave out their texts. */
 const withoutWorkerTexts: Plugin = {
