@@ -64,6 +64,12 @@ export function onWoke(peer: Peer, now: number, gap: number, orders: Order[]): v
     role.late = { since: peer.now, token: role.token }
     return resume(peer, role, orders)
   }
+  // The witness shares the thread of its leader, and its server confirms each of its answers. If it
+  // stepped down, every long turn of the leader would cost an election.
+  if (role.kind === 'following' && peer.options.witness === true) {
+    role.heardAt = peer.now
+    return
+  }
   mark(orders, 'resume-gap-stepdown', `${Math.round(gap)} ms`)
   stepDown(peer, 'this replica slept', orders)
 }
