@@ -17,6 +17,7 @@ const run = <T>(page: Page, body: string): Promise<T> => page.evaluate(`(async (
 async function openMany(tabs: Tabs, count: number, build: Build, ensemble?: string): Promise<[Page, ...Page[]]> {
   const pages: [Page, ...Page[]] = [await tabs.open(build, ensemble)]
   while (pages.length < count) pages.unshift(await tabs.open(build, ensemble))
+  for (const page of pages.slice(1)) await run(page, 'hide()')
   return pages
 }
 
@@ -24,7 +25,6 @@ const closeAll = (pages: readonly Page[]): Promise<unknown> => Promise.all(pages
 
 /** Returns the milliseconds from the navigation to the first lock. */
 async function reload(page: Page): Promise<number> {
-  await page.bringToFront()
   await page.reload()
   return run(page, 'return started')
 }
@@ -59,6 +59,7 @@ const used: Part = async (tabs, build, report) => {
 const idle: Part = async (tabs, build, report) => {
   const first = await tabs.open(build, 'idle')
   report('Idle CPU of 1 tab, ms/s', await idleCpu(tabs))
+  await run(first, 'hide()')
   const others = await openMany(tabs, 2, build, 'idle')
   report('Idle CPU of 3 tabs, ms/s', await idleCpu(tabs))
   await closeAll([first, ...others])

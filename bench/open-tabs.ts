@@ -1,4 +1,5 @@
-// A Chromium whose background tabs are really hidden, and the builds that `bench -- open` compares.
+// The browser and the builds that `bench -- open` compares. A headless shell hides no tab, so the
+// pages override their visibility, and the browser does not throttle them.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
@@ -9,9 +10,8 @@ import { fileURLToPath } from 'node:url'
 import type { Page } from 'puppeteer-core'
 import { buildPage } from '../scripts/page-build.ts'
 import { startBrowser } from '../test/browser/browser-processes.ts'
-import { chromiumArgs, findWholeChromium } from '../test/browser/chromium.ts'
+import { chromiumArgs, findChromium } from '../test/browser/chromium.ts'
 import { cpuOfBrowser } from '../test/browser/process-cost.ts'
-import { AWAKE } from '../test/browser/puppets.ts'
 import { pageOf } from '../test/fixtures/releases/releases.ts'
 
 const TOP = fileURLToPath(new URL('..', import.meta.url))
@@ -30,6 +30,12 @@ export type Build = keyof typeof MODULES
 const pageText = (build: Build): string => `<!doctype html><link rel="icon" href="data:,"><script>
 const address = ${JSON.stringify(MODULES[build])}
 window.notices = []
+Object.defineProperty(document, 'hidden', { get: () => 'hidden' in sessionStorage })
+Object.defineProperty(document, 'visibilityState', { get: () => (document.hidden ? 'hidden' : 'visible') })
+window.hide = () => {
+  sessionStorage.hidden = true
+  document.dispatchEvent(new Event('visibilitychange'))
+}
 window.start = async (ensemble, lock) => {
   if (address === null) return navigator.locks.request(lock, () => {})
   const { Keeper } = await import(address)
@@ -61,13 +67,12 @@ export async function startTabs(): Promise<Tabs> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
   const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
-  const { executablePath, env } = await findWholeChromium()
+  const { executablePath, env } = await findChromium()
   const { browser, close } = await startBrowser({
     executablePath,
     env: { ...process.env, ...env },
     userDataDir: profile,
     args: chromiumArgs('SpareRendererForSitePerProcess'),
-    ignoreDefaultArgs: [...AWAKE],
     // Reporting each request to this process would cost more than the request.
     networkEnabled: false,
   })
