@@ -150,7 +150,7 @@ export class Compaction {
       isLocal &&
       (isQuiet || !Number.isFinite(this.#looked.at)) &&
       this.#bytes + ENTRY_COST_BYTES * this.#entries > Math.max(live / 2, SHORT_LOG_BYTES) &&
-      server.status().znodes > SYSTEM_NODES
+      (this.#chunks > 0 || server.status().znodes > SYSTEM_NODES)
     this.#looked = { at: now, bytes: this.#bytes }
     const gain = Math.max(live / 4, space.isShort ? GAIN_BYTES / 10 : GAIN_BYTES)
     // A busy log is compacted early only where space is limited, while a snapshot still fits.

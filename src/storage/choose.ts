@@ -19,6 +19,7 @@ import type { HeldLock } from './locks.ts'
 import type { Identity } from './names.ts'
 import { type ReadOptions, readLog, readTail, recordEntries } from './recover.ts'
 import type { Database, IdentityRecord } from './schema.ts'
+import { unneededLogs } from './sweep.ts'
 import type { DemandReadable, Recovered } from './txn-log.ts'
 
 /**
@@ -95,38 +96,58 @@ const SUMMARY_KEY = `summary ${HIGHEST_FORMAT}`
  * best first: voters before other replicas, then the log with the newest entries. The caller must
  * release the locks of the candidates and of the unfinished databases. A log that cannot be read
  * (damaged, or of a newer schema or format) is left untouched, and its lock is released.
+ * Unless `readsAll` is set, summaries are stored for later surveys.
  */
 export async function surveyFree(
   local: readonly LocalIdentity[],
-  options: SurveyOptions,
+  options: SurveyOptions & { readonly readsAll?: boolean },
   open: (identity: Identity) => Promise<Database>,
 ): Promise<Survey> {
-  const readable: IdentityCandidate[] = []
+  const readable = new Map<LocalIdentity, IdentityCandidate>()
   const unfinished: Pick<IdentityCandidate, 'local' | 'release'>[] = []
   const failures: UnreadableLog[] = []
   // A fork, or the deletion of its parent, may drop data, so it relies on no stored summary.
   const remembers =
     options.fork === undefined &&
+    !options.readsAll &&
     local.length > 1 &&
     local.every(({ identity }) => identity.ensemble === local[0]?.identity.ensemble)
   // Only one whole log is in memory at a time.
   const inTurn = oneAtATime()
+  /** The logs that were really read. */
+  const verified = new Set<LocalIdentity>()
   const survey = async (one: LocalIdentity): Promise<void> => {
     const { identity, lock } = one
     if (lock === null) return
+    const isRepeated = readable.delete(one)
     try {
       const db = await open(identity)
-      const read = () => inTurn(() => readSummary(db, options))
-      const summary = await (remembers ? storedSummary(db, read) : read()).finally(() => db.close())
+      const read = () => {
+        verified.add(one)
+        return inTurn(() => readSummary(db, options))
+      }
+      const summary = await (remembers && !isRepeated ? storedSummary(db, read) : read()).finally(() => db.close())
       const held = { local: one, release: () => lock.release() }
       if (summary === null) unfinished.push(held)
-      else readable.push({ ...summary, ...held })
+      else readable.set(one, { ...summary, ...held })
     } catch (error) {
       failures.push({ ensemble: identity.ensemble, error })
       lock.release()
     }
   }
-  await Promise.all(local.map(survey))
+  let candidates: IdentityCandidate[] = []
+  for (let due = local; due.length > 0; ) {
+    await Promise.all(due.map(survey))
+    candidates = ranked([...readable.values()], options.votersOf)
+    // A stored summary may be outdated. So a log that would be opened or deleted is read after all.
+    const [best] = candidates
+    const affected = best ? [best, ...unneededLogs(best, candidates, options.votersOf, Date.now())] : []
+    due = affected.map((one) => one.local).filter((one) => !verified.has(one))
+  }
+  return { candidates, unfinished, failures }
+}
+
+function ranked(readable: readonly IdentityCandidate[], votersOf: SurveyOptions['votersOf']): IdentityCandidate[] {
   // A log's own configuration may be outdated, so judge who votes by the newest one of its
   // ensemble.
   const newest = new Map<EnsembleId, Entry>()
@@ -136,10 +157,9 @@ export async function surveyFree(
   }
   const voting = (candidate: IdentityCandidate): boolean => {
     const config = newest.get(candidate.local.identity.ensemble)
-    return config !== undefined && options.votersOf(config).includes(candidate.local.identity.replica)
+    return config !== undefined && votersOf(config).includes(candidate.local.identity.replica)
   }
-  const candidates = readable.map((candidate) => ({ ...candidate, voter: voting(candidate) })).sort(byPreference)
-  return { candidates, unfinished, failures }
+  return readable.map((candidate) => ({ ...candidate, voter: voting(candidate) })).sort(byPreference)
 }
 
 /**
@@ -225,8 +245,9 @@ async function readUnlessUsed(
 }
 
 /**
- * Calls `read` only once for a closed tab's log, and stores the result beside the log. That
- * is valid until the next claim, because every release raises the incarnation before it writes.
+ * Calls `read` only once for a closed tab's log, and stores the result beside the log. A claim by
+ * any release invalidates it, by raising the incarnation. But it misses a deleted journal, later
+ * damage, and the last writes of an owner that has lost its lock.
  */
 async function storedSummary(db: Database, read: () => Promise<Summary | null>): Promise<Summary | null> {
   const untyped = db as unknown as IDBPDatabase

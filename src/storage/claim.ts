@@ -101,7 +101,7 @@ export interface ClaimOptions extends JournalOptions {
   readonly isHidden?: boolean | undefined
   /**
    * Called if this call has to wait because another page of this browser is claiming a replica, and
-   * again whenever it finds that the turn has passed to a further page.
+   * again whenever the turn passes to a further page.
    */
   onWaiting?(): void
   /** Called after `onWaiting`, when the other page is done. */
@@ -206,32 +206,23 @@ export async function claimIdentity(
   return openIdentity(identity, lock, options, databases)
 }
 
-/** How often a waiting worker checks that the queue moves, in milliseconds. */
-const QUEUE_LOOK_MS = 1000
-
 /** Takes a lock that lets one worker of this browser at a time claim a replica of this name. */
 async function waitForTurn(locks: Locks, name: string, options: ClaimOptions): Promise<HeldLock> {
   const immediate = await tryLock(locks, name)
   if (immediate !== null) return immediate
   options.onWaiting?.()
-  const findHolder = (): Promise<string | undefined> =>
-    locks.query().then(({ held }) => (held?.find((one) => one.name === name) as LockInfo)?.clientId, swallow())
-  let holder = findHolder()
-  let isWaiting = true
-  const timer = setInterval(async () => {
-    const before = holder
-    holder = findHolder()
-    if ((await before) !== (await holder) && isWaiting) options.onWaiting?.()
-  }, QUEUE_LOOK_MS)
+  // Each waiter announces its turn, which shows the others that the queue moves.
+  const turns = new BroadcastChannel(name)
+  turns.onmessage = () => options.onWaiting?.()
   try {
     const turn = await waitForLock(locks, name, options.signal)
+    turns.postMessage(null)
     options.onTurn?.()
     return turn
   } catch (cause) {
     throw new KeeperError('Aborted', 'gave up waiting for another page that opens this ensemble', { cause })
   } finally {
-    isWaiting = false
-    clearInterval(timer)
+    turns.close()
   }
 }
 
@@ -270,7 +261,7 @@ async function deleteUnneeded(
   try {
     local = await localIdentities(options, locks, databases)
     const open = (one: Identity) => openDatabase(databases, databaseName(options.name, one))
-    const { candidates } = await surveyFree(local, { ...options, onRead: () => undefined }, open)
+    const { candidates } = await surveyFree(local, { ...options, onRead: () => undefined, readsAll: true }, open)
     // Space is wanted, so a log's age does not count, except in WebKit: see `unneededLogs`.
     const wall = isWebKit() ? Date.now() : Number.POSITIVE_INFINITY
     const own = { ...position, local: { identity, lock: null } }
@@ -458,6 +449,8 @@ async function takeUp(
       unopened.delete(best)
       try {
         const opened = await openIdentity(identity, lock, options, databases)
+        // The survey has verified only the deletions that go with its first choice.
+        if (failure !== null) return opened
         for (const { local } of unneededLogs(best, [...unopened], options.votersOf, Date.now()))
           await deleteLog(databases, options, local.identity).catch(swallow())
         return opened

@@ -49,9 +49,9 @@ export function onTicked(peer: Peer, now: number, orders: Order[]): void {
 
 /**
  * Handles a gap in the clock: this replica slept, or was too busy to run. The others may have
- * continued without it, and its inbox is stale. So a learner gives up its role. An established
- * leader becomes *late*: it pings its followers, and until a quorum has answered it commits nothing
- * and its host serves no clients.
+ * continued without it, and its inbox is stale. So a learner gives up its role, unless it is the
+ * witness. An established leader becomes *late*: it pings its followers, and until a quorum has
+ * answered it commits nothing and its host serves no clients.
  */
 export function onWoke(peer: Peer, now: number, gap: number, orders: Order[]): void {
   peer.now = Math.max(peer.now, now)

@@ -117,20 +117,20 @@ export class WorkerHost {
     if (debug) worker.postMessage({ debug: true })
     let waits: WaitReason = 'script'
     let read = 0
-    let turns = 0
+    let queuedAt = 0
     const stopReporting = reportWait(
       options.ensemble,
       () => waits,
       late,
       () => read,
-      () => turns,
+      () => queuedAt,
     )
     let timer: ReturnType<typeof setTimeout> | undefined
     // Handles the worker's reports during its start: bytes read, or whether it waits for another
     // tab. Any other message shows that its script is running, and starts the timeout for `hello`.
     const receive = ({ data }: MessageEvent<WaitNotice | null>): void => {
       const said = data?.waitsForTab
-      if (said !== undefined && waits === 'tab') turns++
+      if (said !== undefined) queuedAt = performance.now()
       if (data?.bytesRead !== undefined) {
         read = data.bytesRead
         reading(read, false)

@@ -31,15 +31,18 @@ test('each reason is reported once, and none after the end', () => {
 
 test('a frozen tab is suspected only once the tabs ahead have stopped taking turns', () => {
   const tell = vi.fn()
-  let turns = 0
+  let queuedAt = 0
   const stop = reportWait(
     'e',
     () => 'tab',
     tell,
     undefined,
-    () => turns,
+    () => queuedAt,
   )
-  while (turns++ < 6) vi.advanceTimersByTime(2000)
+  for (let turn = 0; turn < 6; turn++) {
+    queuedAt = performance.now()
+    vi.advanceTimersByTime(2000)
+  }
   expect(tell).not.toHaveBeenCalled()
   vi.advanceTimersByTime(6000)
   expect(tell.mock.calls).toEqual([[expect.stringContaining('may be frozen')]])

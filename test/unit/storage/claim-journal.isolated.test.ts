@@ -128,3 +128,14 @@ it('an adoption that is aborted while storage does not answer leaves the identit
   await expect(here.take(second, { journals, signal: timeout.signal })).rejects.toThrow('too late')
   await expect.poll(() => here.take(second).then((taken) => taken && last(taken))).toBe(makeZxid(1, 3))
 })
+
+it('a log whose journal was deleted after a survey is not preferred for the entries that it had', async () => {
+  const here = pagesWithJournals()
+  const { first, second } = await twoVoters(here)
+  await first.release()
+  here.crash()
+  // This claim surveys both logs, and opens neither.
+  await (await here.claim({ ensemble: 'f'.repeat(32) as typeof first.recovered.ensemble })).discard()
+  await here.journals.remove(second.recovered)
+  expect((await here.claim()).recovered.replica).toBe(first.recovered.replica)
+})

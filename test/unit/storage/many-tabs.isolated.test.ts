@@ -1,10 +1,10 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
 import type { Claim } from '../../../src/storage/claim.ts'
-import { tryLock } from '../../../src/storage/locks.ts'
-import { bootstrapLock } from '../../../src/storage/names.ts'
+import { storedReplicas } from '../../../src/storage/database.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 import { browser } from './browser.ts'
+import { MemoryLocks } from './locks.ts'
 
 afterEach(() => void vi.useRealTimers())
 
@@ -65,20 +65,25 @@ it('a visible tab waits for at most one hidden tab', async () => {
   expect(order.indexOf(false)).toBe(1)
 })
 
-it('a waiting tab reports again only when the turn has passed to another tab', async () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
-  const { claim, locks } = browser()
-  const holder = { name: bootstrapLock('shop'), mode: 'exclusive', clientId: 'first' }
-  const turn = await tryLock(locks, holder.name)
-  vi.spyOn(locks, 'query').mockResolvedValue({ held: [holder], pending: [] })
+it('a waiting tab reports again when the turn passes to another tab', async () => {
+  const { claim } = browser()
   const onWaiting = vi.fn()
-  const claimed = claim({ onWaiting })
-  await vi.advanceTimersByTimeAsync(3000)
-  expect(onWaiting).toHaveBeenCalledTimes(1)
-  holder.clientId = 'second'
-  await vi.advanceTimersByTimeAsync(3000)
+  await Promise.all([claim(), claim(), claim({ onWaiting })])
   expect(onWaiting).toHaveBeenCalledTimes(2)
-  turn?.release()
-  await claimed
-  expect(vi.getTimerCount()).toBe(0)
+})
+
+it('an outdated summary does not cause the deletion of a longer log', async () => {
+  const { claim, databases } = browser()
+  const voter = await claim()
+  await voter.log.write([], { relaxed: false, committed: makeZxid(0, 2) })
+  const observer = await claim()
+  await voter.release()
+  // These locks do not know the observer, which continues to write after the survey.
+  const locks = new MemoryLocks()
+  await (await claim({ locks })).release()
+  await append(observer, 2)
+  await observer.release()
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 8 * 24 * 3600 * 1000 })
+  await claim({ locks })
+  expect(await storedReplicas('shop', voter.recovered.ensemble, databases)).toHaveLength(2)
 })
