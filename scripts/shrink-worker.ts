@@ -71,6 +71,28 @@ export function internalMethods(code: string): readonly string[] {
   return [...methods].filter((name) => !kept.has(name))
 }
 
+/** The platform calls methods with these names, although no code mentions them. */
+const IMPLICITLY_CALLED = ['toJSON', 'toString', 'valueOf', 'then', 'next', 'return', 'throw', 'handleEvent']
+
+/**
+ * Removes the internal methods that nothing calls, such as much of the client's API. They become
+ * spaces, so that the source map stays valid.
+ */
+export function withoutUnusedMethods(code: string, internal: readonly string[]): string {
+  const unused = new Set(internal.filter((name) => !IMPLICITLY_CALLED.includes(name)))
+  const methods: ESTree.MethodDefinition[] = []
+  new Visitor({
+    MethodDefinition: (node) => void methods.push(node),
+    MemberExpression: ({ property }) => void unused.delete(nameOf(property)),
+  }).visit(parseSync('worker.js', code).program)
+  let rest = code
+  for (const { key, computed, start, end } of methods) {
+    if (computed || !unused.has(nameOf(key))) continue
+    rest = rest.slice(0, start) + rest.slice(start, end).replace(/./g, ' ') + rest.slice(end)
+  }
+  return rest === code ? code : withoutUnusedMethods(rest, internal)
+}
+
 /** Other workers stay as they are, because the bytes of `exchange.js` join the releases. */
 export const shrinkWorker: Plugin = {
   name: 'tabkeeper:shrink-worker',
@@ -81,11 +103,14 @@ export const shrinkWorker: Plugin = {
   },
   async renderChunk(source, { name }) {
     if (name !== 'replica') return null
-    const { code, map } = await minify(source, {
+    const internal = internalMethods(source)
+    // Declarations of one kind can be joined. The spaces keep the columns of the source map.
+    const trimmed = withoutUnusedMethods(source, internal).replace(/^const /gm, 'var   ')
+    const { code, map } = await minify(trimmed, {
       module: true,
       ecma: 2020,
-      compress: { passes: 2 },
-      mangle: { properties: { regex: new RegExp(`^(${internalMethods(source).join('|')})$`) } },
+      compress: { passes: 2, inline: 1 },
+      mangle: { properties: { regex: new RegExp(`^(${internal.join('|')})$`) } },
       sourceMap: true,
     })
     return { code: code as string, map: map as string }

@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Plugin, rolldown } from 'rolldown'
+import { slimDependencies } from './slim-dependencies.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 
@@ -29,7 +30,7 @@ export async function bundleWorker(name: string, plugins: readonly Plugin[] = []
     platform: 'browser',
     transform: TARGET,
     optimization: { inlineConst: { mode: 'all', pass: 3 } },
-    plugins: [...plugins],
+    plugins: [...plugins, slimDependencies],
   })
   const { output } = await bundle.generate({
     format: 'es',

@@ -1,4 +1,4 @@
-import { sha1 } from '@noble/hashes/legacy.js'
+import { _SHA1 } from '@noble/hashes/legacy.js'
 import { toBase64, utf8 } from '../base/bytes.ts'
 import { LIMITS } from '../base/limits.ts'
 import { PERMISSIONS } from '../jute/opcodes.ts'
@@ -22,6 +22,9 @@ export interface Identity {
  * among them, because it passes every check without being named.
  */
 const isProved = ({ scheme }: Identity): boolean => scheme === 'digest' || scheme === 'key'
+
+/** The library's own `sha1` would add its checks of options to every page's download. */
+const sha1 = (bytes: Uint8Array): Uint8Array => new _SHA1().update(bytes).digest()
 
 /**
  * `user:password` → `user:base64(sha1(user:password))`. ZooKeeper:

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { internalMethods } from '../../scripts/shrink-worker.ts'
+import { internalMethods, withoutUnusedMethods } from '../../scripts/shrink-worker.ts'
 
 const WORKER = 'var Service = class { addLink() {} }; class Log { addLink() {} lastZxid() {} }; new Log().lastZxid();'
 
@@ -22,4 +22,11 @@ test.each([
 
 test('the build fails if it cannot tell which methods the page calls', () => {
   expect(() => internalMethods('class Log {}')).toThrow('no class Service')
+})
+
+test('a method is removed only if neither the page, the platform nor a remaining method calls it', () => {
+  const code = `${WORKER} /* → */ class A { toJSON() {} [key]() {} outer() { this.inner() } inner() {} }`
+  const rest = withoutUnusedMethods(code, internalMethods(code))
+  expect(rest.replace(/ +/g, ' ')).toBe(`${WORKER} /* → */ class A { toJSON() {} [key]() {} }`)
+  expect(rest).toHaveLength(code.length)
 })
