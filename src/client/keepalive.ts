@@ -13,8 +13,12 @@ interface KeepaliveTerms {
 
 /**
  * Keeps the session of one connection alive, and detects a dead connection. It sends a ping when
- * nothing was sent for a third of the session timeout, and calls `silent` when nothing has arrived
+ * nothing was sent for a tenth of the session timeout, and calls `silent` when nothing has arrived
  * for two thirds. ZooKeeper: ClientCnxn.SendThread.
+ *
+ * A server that dies may not have reported the last ping to the leader. So the time for a failover
+ * is the remaining third, less the ping interval and the delay of that report. ZooKeeper's interval
+ * of a third would leave nothing, and giving up earlier would disconnect from slow servers.
  */
 export class Keepalive {
   readonly #clock: Clock
@@ -59,7 +63,7 @@ export class Keepalive {
   }
 
   #schedule(): void {
-    const due = Math.min(this.#sentAt + this.#timeout / 3, this.#receivedAt + (this.#timeout * 2) / 3)
+    const due = Math.min(this.#sentAt + this.#timeout / 10, this.#receivedAt + (this.#timeout * 2) / 3)
     this.#cancel = this.#clock.after(Math.max(1, due - this.#clock.now()), () => this.#check(due))
   }
 
@@ -74,7 +78,7 @@ export class Keepalive {
       this.#terms.silent(silence)
       return
     }
-    if (now - this.#sentAt >= this.#timeout / 3) this.#terms.ping()
+    if (now - this.#sentAt >= this.#timeout / 10) this.#terms.ping()
     this.#schedule()
   }
 }

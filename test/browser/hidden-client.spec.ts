@@ -68,9 +68,6 @@ async function hideAndFailOver(origin: string, pauseMs: number): Promise<void> {
 
     const replicas = await Promise.all(members.map(async (one) => (await inspectPuppet(one)).replica))
     const serving = replicas.findIndex((id) => before[0]?.server === `replica ${id}`)
-    // A member that crashes may not have passed the latest ping on. A write renews the session at
-    // the leader, so the client has its whole timeout to find another member.
-    await guest.page.evaluate(() => window.keeper.setData('/here', 'before').then(() => undefined))
     const began = Date.now()
     await (members[serving] as Puppet).crash()
     const others = replicas.filter((_, i) => i !== serving).map((id) => `replica ${id}`)

@@ -10,7 +10,8 @@ let other: Tab
 beforeEach(async () => {
   tabs = new Tabs()
   page = await tabs.openLasting()
-  other = await tabs.open()
+  // The faults spare this page, whose pings they would otherwise cut.
+  other = await tabs.open(10_000, true)
   await tabs.until(other.client.create('/a', '0'))
 })
 afterEach(() => tabs.close())

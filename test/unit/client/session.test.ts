@@ -179,7 +179,7 @@ describe('loss', () => {
 describe('an idle connection', () => {
   test('sends pings, and is closed if the server does not answer', async () => {
     const { client, server, clock } = await connectedStage()
-    await clock.advance(2000)
+    await clock.advance(600)
     expect(server.last.kinds()).toEqual(['ping'])
     await server.last.refuse(-2, 0)
     await clock.advance(3900)
