@@ -2,8 +2,8 @@ import type { RawData, WebSocket } from 'ws'
 import { splitPackets } from '../../jute/packets.ts'
 import { DecodeError } from '../../jute/reader.ts'
 import { Throttle } from '../../server/throttle.ts'
-import type { Address } from '../net/address.ts'
-import { connectTcp, type TcpPipe } from '../net/tcp-pipe.ts'
+import type { TcpPipe } from '../net/tcp-pipe.ts'
+import type { Upstream } from './upstream.ts'
 
 /**
  * WebSocket close codes. `BAD_DATA`: a message did not consist of whole packets. `NO_SERVER`: no
@@ -17,11 +17,9 @@ const NO_SERVER = 1013
  * server when the page's buffer is back within this limit.
  */
 const BUFFERED_BYTES_MAX = 1024 * 1024
-/** How long one server may take to accept the connection, in milliseconds. */
-const DIAL_MS = 5000
 
 export interface BridgeTerms {
-  readonly zookeeper: readonly Address[]
+  readonly upstreams: readonly Upstream[]
   readonly bytesPerSecond: number
   /** Called if no server could be reached. */
   readonly failed: () => void
@@ -41,10 +39,10 @@ export function bridge(page: WebSocket, terms: BridgeTerms): void {
   page.on('close', () => {
     over = true
   })
-  dial(terms.zookeeper).then(
-    (server) => {
+  dial(terms.upstreams).then(
+    ({ upstream, server }) => {
       if (over) server.close()
-      else join(page, server, terms.bytesPerSecond)
+      else join(page, server, upstream, terms.bytesPerSecond)
     },
     () => {
       terms.failed()
@@ -54,20 +52,22 @@ export function bridge(page: WebSocket, terms: BridgeTerms): void {
   )
 }
 
-/** Tries the servers one after the other, in a random order. Rejects if none can be reached. */
-async function dial(servers: readonly Address[]): Promise<TcpPipe> {
-  const waiting = [...servers]
-  for (;;) {
-    const [{ host, port }] = waiting.splice(Math.floor(Math.random() * waiting.length), 1) as [Address]
+/** Tries the servers in a random order, and silent ones last. Rejects if none can be reached. */
+async function dial(upstreams: readonly Upstream[]): Promise<{ upstream: Upstream; server: TcpPipe }> {
+  for (let untried = upstreams; ; ) {
+    const answering = untried.filter(({ isSilent }) => !isSilent)
+    const choice = answering.length > 0 ? answering : untried
+    const upstream = choice[Math.floor(Math.random() * choice.length)] as Upstream
+    untried = untried.filter((one) => one !== upstream)
     try {
-      return await connectTcp(host, port, { timeout: DIAL_MS })
+      return { upstream, server: await upstream.connect() }
     } catch (error) {
-      if (waiting.length === 0) throw error
+      if (untried.length === 0) throw error
     }
   }
 }
 
-function join(page: WebSocket, server: TcpPipe, bytesPerSecond: number): void {
+function join(page: WebSocket, server: TcpPipe, upstream: Upstream, bytesPerSecond: number): void {
   const up = new Throttle(bytesPerSecond, { pause: () => page.pause(), resume: () => page.resume() })
   const down = new Throttle(bytesPerSecond, { pause: () => server.pause(), resume: () => server.resume() })
   const end = (): void => {
@@ -82,6 +82,7 @@ function join(page: WebSocket, server: TcpPipe, bytesPerSecond: number): void {
       return
     }
     up.passed(frame.length)
+    upstream.asked()
     server.send(frame)
     if (server.bufferedBytes > BUFFERED_BYTES_MAX) up.hold()
   })
@@ -91,6 +92,7 @@ function join(page: WebSocket, server: TcpPipe, bytesPerSecond: number): void {
     server.close()
   })
   server.onframe = (frame) => {
+    upstream.responded()
     down.passed(frame.length)
     page.send(frame, () => {
       if (page.bufferedAmount <= BUFFERED_BYTES_MAX) down.release()
@@ -98,6 +100,8 @@ function join(page: WebSocket, server: TcpPipe, bytesPerSecond: number): void {
     if (page.bufferedAmount > BUFFERED_BYTES_MAX) down.hold()
   }
   server.onclose = (reason) => {
+    // A server that closes the connection, as during an election, keeps no page waiting.
+    if (page.readyState === page.OPEN) upstream.responded()
     end()
     // A paused WebSocket would not notice that the connection has closed.
     page.resume()

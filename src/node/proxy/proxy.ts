@@ -1,10 +1,11 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer } from 'ws'
+import { swallow } from '../../base/debug.ts'
 import { checkAmount, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { NO_PLACE } from '../../client/web-socket-pipe.ts'
-import { type Address, addressOfClient, checkAddress } from '../net/address.ts'
+import { type Address, addressOfClient, checkAddress, formatAddress } from '../net/address.ts'
 import {
   admission,
   CONNECTIONS_PER_ADDRESS,
@@ -16,6 +17,7 @@ import {
 } from '../net/admission.ts'
 import { answerHealth, listenAt } from '../net/http-server.ts'
 import { bridge } from './bridge.ts'
+import { Upstream } from './upstream.ts'
 
 /** Options for {@link WebSocketProxy.start}. */
 export interface ProxyOptions {
@@ -23,6 +25,7 @@ export interface ProxyOptions {
   readonly listen: Address
   /**
    * The ZooKeeper servers; at least one. For each connection, the proxy tries them in random order.
+   * A server that was unreachable, or has answered nobody for a second, comes last until it answers.
    */
   readonly zookeeper: readonly Address[]
   /**
@@ -89,6 +92,8 @@ const PROXY: WrongNames<ProxyOptions> = {
 
 const PROTOCOL = 'tabkeeper'
 const FRAME_BYTES_MAX = 2 * 1024 * 1024
+/** How often silent servers are probed, in milliseconds. */
+const PROBE_EVERY = 2000
 
 /**
  * A proxy that lets pages use ZooKeeper servers. For each WebSocket it opens one TCP connection,
@@ -101,6 +106,8 @@ export class WebSocketProxy {
   readonly #sockets: WebSocketServer
   readonly #admit: (request: IncomingMessage) => HttpRefusal | null
   readonly #openByAddress = new OpenByAddress()
+  readonly #upstreams: readonly Upstream[]
+  readonly #closed = new AbortController()
   #address: Address
   /** The number of connections for which no ZooKeeper server could be reached. */
   #failures = 0
@@ -125,12 +132,14 @@ export class WebSocketProxy {
       if (options[name] !== undefined && typeof options[name] !== 'function') throw refuse(name, 'must be a function')
     const proxy = new WebSocketProxy(options)
     proxy.#address = await listenAt(proxy.#http, listen)
+    proxy.#probeUntilClosed()
     return proxy
   }
 
   private constructor(options: ProxyOptions) {
     this.#options = options
     this.#address = options.listen
+    this.#upstreams = options.zookeeper.map((address) => new Upstream(address))
     this.#admit = admission(options)
     this.#sockets = new WebSocketServer({
       noServer: true,
@@ -153,11 +162,22 @@ export class WebSocketProxy {
   }
 
   get #health(): object {
-    return { status: 'ok', connections: this.connections, failures: this.#failures }
+    const silent = this.#upstreams.filter(({ isSilent }) => isSilent).map(({ address }) => formatAddress(address))
+    return { status: 'ok', connections: this.connections, failures: this.#failures, silent }
+  }
+
+  #probeUntilClosed(): void {
+    const { signal } = this.#closed
+    const timer = setInterval(() => {
+      // A server that cannot be reached stays silent.
+      for (const upstream of this.#upstreams) upstream.probe(signal).catch(swallow())
+    }, PROBE_EVERY)
+    signal.addEventListener('abort', () => clearInterval(timer))
   }
 
   /** Closes all connections. Resolves when the port is free. */
   async close(): Promise<void> {
+    this.#closed.abort()
     const closed = new Promise((resolve) => this.#http.close(resolve))
     for (const socket of this.#sockets.clients) socket.close(1001, 'the proxy ends')
     const cut = setTimeout(() => {
@@ -187,7 +207,7 @@ export class WebSocketProxy {
     this.#sockets.handleUpgrade(request, socket, head, (webSocket) => {
       if (open >= places) return dismiss(webSocket, NO_PLACE.code, NO_PLACE.reason)
       bridge(webSocket, {
-        zookeeper: this.#options.zookeeper,
+        upstreams: this.#upstreams,
         bytesPerSecond: Number(this.#options.bytesPerSecond ?? Number.POSITIVE_INFINITY),
         failed: () => void this.#failures++,
       })

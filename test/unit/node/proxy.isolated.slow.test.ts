@@ -198,8 +198,31 @@ describe('the end of a connection', () => {
     const code = await new Promise((resolve) => socket.on('close', resolve))
     expect(code).toBe(1013)
     const health = await (await fetch(url('health').replace('ws', 'http'))).json()
-    expect(health).toEqual({ status: 'ok', connections: 0, failures: 1 })
+    expect(health).toEqual({ status: 'ok', connections: 0, failures: 1, silent: [`${HOST}:1`] })
   })
+})
+
+test('a server that has left a request unanswered is tried last', async () => {
+  const answering = createServer((socket) => void socket.on('error', () => undefined).pipe(socket))
+  await new Promise<void>((resolve) => answering.listen(0, HOST, resolve))
+  const [silent, other] = [zookeeper, answering].map((server) => (server.address() as AddressInfo).port)
+  await start({ zookeeper: [silent, other].map((port) => ({ host: HOST, port: port as number })) })
+  const health = async () => (await fetch(url('health').replace('ws', 'http'))).json()
+  const answers: unknown[] = []
+  const ask = (id: number): void => {
+    const socket = new WebSocket(url()).on('open', () => socket.send(packet(id)))
+    socket.on('message', (data: Buffer) => answers.push(data.at(-1)))
+  }
+  for (let n = 0; n < 30; n++) ask(1)
+  await expect.poll(health).toMatchObject({ silent: [`${HOST}:${silent}`] })
+  for (let n = 0; n < 20; n++) ask(2)
+  await expect.poll(() => answers.filter((id) => id === 2)).toHaveLength(20)
+
+  answering.close()
+  const received: number[] = []
+  zookeeper.on('connection', (socket) => socket.on('data', (chunk) => received.push(...chunk)))
+  ask(77)
+  await expect.poll(() => received).toContain(77)
 })
 
 describe('the proxy admits connections', () => {
