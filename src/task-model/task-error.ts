@@ -1,3 +1,4 @@
+import { hasCode } from '../base/errors.ts'
 import { refuse } from '../client/arguments.ts'
 import type { TaskFailure } from './records/task-record.ts'
 
@@ -82,7 +83,7 @@ export class QueueFullError extends Error {
 /**
  * The error for a job that lacks inputs, because the page that was adding them has stopped. On that
  * page, `cause` is the error that stopped it. To add the missing inputs, call `map` again with the
- * same id and inputs.
+ * same id and inputs. If an input was refused, follow the advice of `cause` first.
  */
 export class JobIncompleteError extends Error {
   /** The name of the error class. */
@@ -92,7 +93,9 @@ export class JobIncompleteError extends Error {
   /** @hidden */
   constructor(id: string, cause?: unknown) {
     const why = cause instanceof Error ? ` (${cause.message})` : ''
-    super(`not all inputs of the job ${id} were stored${why}: call map again with the same id and inputs`, { cause })
+    const isRefused = hasCode(cause, 'Unsupported', 'TooLarge', 'BadArguments')
+    const remedy = isRefused ? '' : ': call map again with the same id and inputs'
+    super(`not all inputs of the job ${id} were stored${why}${remedy}`, { cause })
   }
 }
 

@@ -43,7 +43,16 @@ export interface ValueLimit {
   readonly bytes: number
   /** If true, a larger value is stored as a file ("spilled") instead of being rejected. */
   readonly spills: boolean
+  /** The advice for a larger value. The default recommends a Blob. */
+  readonly remedy?: string
 }
+
+/** Returns the limit for values that cannot have files: in a schedule, or without a file store. */
+export const withoutFiles = ({ bytes }: ValueLimit): ValueLimit => ({
+  bytes,
+  spills: false,
+  remedy: "shorten it, or raise the queue's valueBytesMax, up to 256 KiB",
+})
 
 /**
  * A serialized input or result, before it is written into a task's record. Its files must be stored
@@ -114,7 +123,11 @@ const nameOf = (content: FileContent): string | null => (content as Partial<File
  * Throws BadArguments if the value cannot be sent, and TooLarge. `argument` names it in these
  * errors.
  */
-export function toOutgoing(argument: string, original: unknown, { bytes: limit, spills }: ValueLimit): OutgoingValue {
+export function toOutgoing(
+  argument: string,
+  original: unknown,
+  { bytes: limit, spills, remedy }: ValueLimit,
+): OutgoingValue {
   // A CopiedInput is a snapshot that was taken when the application made the call.
   const value = original instanceof CopiedInput ? original.copy : original
   const isSmall = value === undefined || (value instanceof Uint8Array && value.length <= limit)
@@ -146,7 +159,7 @@ export function toOutgoing(argument: string, original: unknown, { bytes: limit, 
   if (size <= limit) return new OutgoingValue(plain && { kind: 'json', bytes: plain }, files, sent.text)
   if (spills) return spill(argument, whole, wholeFiles, limit)
   if (files.length > 0 && sizeOf(sent.text, []) <= limit) throw tooMany(argument, files.length, limit)
-  throw tooLarge(argument, size, limit)
+  throw tooLarge(argument, size, limit, remedy)
 }
 
 /** Throws the TooLarge that `toOutgoing` would throw for the item's value, if any. */

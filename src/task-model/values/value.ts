@@ -74,8 +74,12 @@ export function checkSize(argument: string, size: number, limit: number): void {
   if (size > limit) throw tooLarge(argument, size, limit)
 }
 
-export function tooLarge(argument: string, size: number, limit: number): KeeperError {
-  const remedy = canHaveFiles(argument) ? 'put what is large into a Blob, which travels as a file' : 'shorten it'
+export function tooLarge(
+  argument: string,
+  size: number,
+  limit: number,
+  remedy: string = canHaveFiles(argument) ? 'put what is large into a Blob, which travels as a file' : 'shorten it',
+): KeeperError {
   const message = `${argument} takes ${size} bytes, over the limit of ${limit}: ${remedy}`
   return new KeeperError('TooLarge', message, { path: argument })
 }
