@@ -45,7 +45,7 @@ async function openPage(url: string): Promise<{ readonly context: QueueContext; 
   await client.connected()
   const random = (into: Uint8Array<ArrayBuffer>) => crypto.getRandomValues(into)
   const context: QueueContext = { client, clock: nodeClock, random, wallTime: () => Date.now() }
-  const stop = dispatch(context)
+  const stop = dispatch(context, () => performance.now())
   return {
     context,
     close: async () => {

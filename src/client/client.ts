@@ -123,6 +123,10 @@ export class Client implements ZnodeClient {
   get sessionTimeout(): number {
     return this.#session.timeout
   }
+  /** The version of the protocol's additions that the server has granted, or 0. */
+  get additions(): number {
+    return this.#session.additions
+  }
   get lastZxid(): Zxid {
     return this.#session.lastZxid
   }

@@ -97,7 +97,8 @@ export class Session {
    * inherited.
    */
   #hasProvenKeys: boolean
-  #resumes = false
+  /** The version of the additions that the last connection was granted, or 0. */
+  additions = 0
   /**
    * True while watches may rest on reads from before this session. The ensemble may have continued
    * without that data, as after a restore, so replaying its changes is not enough.
@@ -164,7 +165,7 @@ export class Session {
 
   /** True if the server of the last connection can replay the events that watches have missed. */
   get resumes(): boolean {
-    return this.#resumes
+    return this.additions > 0
   }
 
   /**
@@ -172,7 +173,7 @@ export class Session {
    * Before ZooKeeper 3.9, a new watch replaces the old one.
    */
   get watchesCoexist(): boolean {
-    return this.#resumes || this.#terms.watchesOffline
+    return this.resumes || this.#terms.watchesOffline
   }
 
   /** The error code that ended the session. Only meaningful once it has ended. */
@@ -401,16 +402,16 @@ export class Session {
     this.#reconnect.succeeded()
     // `continued` means that the server still knows this client's numbered writes, and
     // `grant.since` is the zxid at which it began to track them.
-    this.#resumes = response.grant !== undefined
+    this.additions = response.grant?.version ?? 0
     if (response.grant?.continued !== true) this.#restartNumbers()
     this.#numbers.since = response.grant?.since
-    if (this.#resumes) connection.startNumbering(this.#numbers)
+    if (this.resumes) connection.startNumbering(this.#numbers)
     for (const packet of this.#credentials.packets()) connection.addSpecial(packet)
     // Restore the watches. With a grant, the server replays all events after `since`, and the
     // cursor filters out those that had already arrived.
-    if (this.#resumes) this.#cursor.resumed()
-    const since = this.#resumes ? this.#cursor.resumeFrom : this.#cursor.lastZxid
-    for (const packet of this.#terms.rewatch(since, this.#resumes)) connection.addSpecial(packet)
+    if (this.resumes) this.#cursor.resumed()
+    const since = this.resumes ? this.#cursor.resumeFrom : this.#cursor.lastZxid
+    for (const packet of this.#terms.rewatch(since, this.resumes)) connection.addSpecial(packet)
     this.#fillFrame()
     connection.flush()
     this.#report('connected')

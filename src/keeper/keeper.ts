@@ -782,7 +782,8 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     const [{ openQueue }, dispatcher] = await queueChunks(opened)
     // In an ensemble of pages, the leader's worker dispatches tasks. ZooKeeper servers cannot, so
     // their clients elect a dispatcher among the pages that use queues.
-    if (dispatcher !== null && this.#closing === null) this.#stopDispatching ??= dispatcher.dispatch(context)
+    if (dispatcher !== null && this.#closing === null)
+      this.#stopDispatching ??= dispatcher.dispatch(context, () => performance.now())
     return (name, options) => openQueue(context, name, options)
   })
 

@@ -61,7 +61,7 @@ const READ_CONCURRENCY = 4
 /** The delay before `#announce` retries, in milliseconds. */
 const ANNOUNCE_RETRY_MS = 500
 
-const warnOfProblem = (problem: unknown): void =>
+export const warnOfProblem = (problem: unknown): void =>
   warnOnce(`tasks may have to wait, because their dispatcher has a problem: ${String(problem)}`)
 
 /** The options with their defaults. `keep` is null if it was omitted. */
@@ -172,9 +172,8 @@ export class Dispatcher {
   }
 
   /**
-   * COMPAT(0.3): Creates the znode that announces a dispatcher in the leader's process. It is for
-   * pages of release 0.3, which have a shortcut for running their own short tasks, and take it only
-   * while this znode exists. Remove when 0.3 is refused.
+   * Creates the znode that announces a dispatcher in the leader's process. While it exists, the
+   * clients of a gateway run none, and pages of release 0.3 take a shortcut for their own tasks.
    */
   async #announce(): Promise<void> {
     const { client, clock } = this.#context

@@ -18,6 +18,7 @@ import { COPIES } from '../leveldb/set-aside-copy.ts'
 import type { NewIdentity } from '../leveldb/txn-log.ts'
 import { folderFiles } from './files.ts'
 import { keeperClock, nodePlatform } from './node-platform.ts'
+import { StandaloneDispatcher } from './standalone-dispatcher.ts'
 
 /** The means by which a replica finds and reaches the other members. */
 export type Network = Pick<InProcessMemberOptions, 'setup' | 'openConnection' | 'iceServers'>
@@ -25,7 +26,7 @@ export type Network = Pick<InProcessMemberOptions, 'setup' | 'openConnection' | 
 export interface NodeReplicaOptions extends Pick<ReplicaListener, 'changed' | 'progress'> {
   /** The directory of the log and the files. */
   readonly data: string
-  /** Null for a standalone gateway, which has no links, files or dispatcher. */
+  /** Null for a standalone gateway, which has no links or files. */
   readonly network: Network | null
   readonly voters: 1 | 3 | 5
   /** A gateway is preferred as the leader and the only voter. Other replicas vote as pages do. */
@@ -68,11 +69,13 @@ export class NodeReplica {
       const message = `${data} was copied since the ${isGateway ? 'gateway' : 'keeper'} last ran, so pages may have newer data. It waits ten seconds for them, then continues.`
       notice({ code: 'WentBackwards', message })
     }
-    const dispatcher = new LeadersDispatcher({
+    const context = {
       clock: keeperClock,
-      random: (into) => crypto.getRandomValues(into),
+      random: (into: Uint8Array<ArrayBuffer>) => crypto.getRandomValues(into),
       wallTime: () => Date.now(),
-    })
+    }
+    const standalone = network === null ? new StandaloneDispatcher(context) : null
+    const dispatcher = standalone ?? new LeadersDispatcher(context)
     let resolveEnded = (_: KeeperError | null): void => undefined
     this.ended = new Promise((resolve) => {
       resolveEnded = resolve
@@ -82,13 +85,16 @@ export class NodeReplica {
         this.member?.changed(state)
         options.changed(state)
       },
-      // As with a ZooKeeper server, the clients of a standalone gateway run the dispatcher.
-      leading: () => network !== null && dispatcher.start(replica),
+      leading: () => dispatcher.start(replica),
       notLeading: () => {
         serverLog.wake()
         dispatcher.stop()
       },
-      delivered: () => serverLog.wake(),
+      delivered: () => {
+        serverLog.wake()
+        // The entries are applied when this call has returned.
+        if (standalone !== null) queueMicrotask(() => standalone.update())
+      },
       progress: (snapshot) => options.progress?.(snapshot),
       notice: (code, message, peer) => {
         if (isGateway) notice({ code, message })
