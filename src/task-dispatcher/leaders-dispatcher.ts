@@ -5,7 +5,7 @@ import type { FramePipe } from '../client/frame-pipe.ts'
 import { memoryPipe } from '../client/memory-pipe.ts'
 import { randomFraction } from '../recipes/context.ts'
 import type { AppliedNode, QueueContext } from '../task-model/queue-context.ts'
-import { Dispatcher, type DispatcherOptions } from './dispatcher.ts'
+import { Dispatcher } from './dispatcher.ts'
 
 /** The delay before a dispatcher that ended unexpectedly is restarted, in milliseconds. */
 const RESTART_MS = 500
@@ -28,12 +28,10 @@ interface LeaderReplica {
  */
 export class LeadersDispatcher {
   readonly #context: Omit<QueueContext, 'client' | 'page'>
-  readonly #options: DispatcherOptions
   #stop: (() => Promise<void>) | null = null
 
-  constructor(context: Omit<QueueContext, 'client' | 'page'>, options?: Pick<DispatcherOptions, 'onProblem'>) {
+  constructor(context: Omit<QueueContext, 'client' | 'page'>) {
     this.#context = context
-    this.#options = { ...options, depose: true }
   }
 
   /** To be called when the replica begins to lead. */
@@ -54,7 +52,7 @@ export class LeadersDispatcher {
     const nodeAt = replica.nodeAt.bind(replica)
     // With `depose`, this dispatcher takes over each queue without waiting for the previous
     // dispatcher's session to end.
-    const dispatcher = new Dispatcher({ ...this.#context, client, followPrepared, nodeAt }, this.#options)
+    const dispatcher = new Dispatcher({ ...this.#context, client, followPrepared, nodeAt }, { depose: true })
     const stop = async (): Promise<void> => {
       await dispatcher.stop()
       await client.close()

@@ -55,8 +55,9 @@ export function bridge(page: WebSocket, terms: BridgeTerms): void {
 /** Tries the servers in a random order, and silent ones last. Rejects if none can be reached. */
 async function dial(upstreams: readonly Upstream[]): Promise<{ upstream: Upstream; server: TcpPipe }> {
   for (let untried = upstreams; ; ) {
-    const answering = untried.filter(({ isSilent }) => !isSilent)
-    const choice = answering.length > 0 ? answering : untried
+    const ranks = untried.map(({ rank }) => rank)
+    const best = Math.min(...ranks)
+    const choice = untried.filter((_, at) => ranks[at] === best)
     const upstream = choice[Math.floor(Math.random() * choice.length)] as Upstream
     untried = untried.filter((one) => one !== upstream)
     try {
@@ -100,8 +101,7 @@ function join(page: WebSocket, server: TcpPipe, upstream: Upstream, bytesPerSeco
     if (page.bufferedAmount > BUFFERED_BYTES_MAX) down.hold()
   }
   server.onclose = (reason) => {
-    // A server that closes the connection, as during an election, keeps no page waiting.
-    if (page.readyState === page.OPEN) upstream.responded()
+    if (page.readyState === page.OPEN) upstream.hungUp()
     end()
     // A paused WebSocket would not notice that the connection has closed.
     page.resume()

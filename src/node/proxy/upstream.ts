@@ -17,6 +17,8 @@ export class Upstream {
   readonly address: Address
   /** The time of the first request since the server last responded. */
   #askedAt: number | null = null
+  /** True if the server has closed a page's connection since it last responded or stalled a probe. */
+  #hangsUp = false
   #isProbing = false
 
   constructor(address: Address) {
@@ -28,15 +30,30 @@ export class Upstream {
     return this.#askedAt !== null && performance.now() - this.#askedAt >= SILENT_MS
   }
 
+  /**
+   * Servers with a lower rank are tried first. A silent one that hangs up, as during an election,
+   * wastes less of a session's time than one that keeps its clients waiting.
+   */
+  get rank(): number {
+    if (!this.isSilent) return 0
+    return this.#hangsUp ? 1 : 2
+  }
+
+  hungUp(): void {
+    this.#hangsUp = true
+  }
+
   asked(): void {
     this.#askedAt ??= performance.now()
   }
 
   responded(): void {
     this.#askedAt = null
+    this.#hangsUp = false
   }
 
   async connect(): Promise<TcpPipe> {
+    this.asked()
     try {
       return await connectTcp(this.address.host, this.address.port, { timeout: DIAL_MS })
     } catch (error) {
@@ -57,7 +74,10 @@ export class Upstream {
       const pipe = await this.connect()
       const close = (): void => pipe.close()
       if (signal.aborted) return close()
-      const deadline = setTimeout(close, DIAL_MS)
+      const deadline = setTimeout(() => {
+        this.#hangsUp = false
+        close()
+      }, DIAL_MS)
       signal.addEventListener('abort', close)
       pipe.onframe = () => {
         this.responded()

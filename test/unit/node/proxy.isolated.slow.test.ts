@@ -202,7 +202,8 @@ describe('the end of a connection', () => {
   })
 })
 
-test('a server that has left a request unanswered is tried last', async () => {
+test.each(['stalls', 'hangs up'])('a server that %s instead of answering is tried last', async (fault) => {
+  if (fault === 'hangs up') zookeeper.on('connection', (socket) => socket.once('data', () => socket.end()))
   const answering = createServer((socket) => void socket.on('error', () => undefined).pipe(socket))
   await new Promise<void>((resolve) => answering.listen(0, HOST, resolve))
   const [silent, other] = [zookeeper, answering].map((server) => (server.address() as AddressInfo).port)
