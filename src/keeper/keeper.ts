@@ -781,7 +781,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     const { options: opened, context } = this.#parts
     const [{ openQueue }, dispatcher] = await queueChunks(opened)
     // In an ensemble of pages, the leader's worker dispatches tasks. ZooKeeper servers cannot, so
-    // their clients elect a dispatcher among the pages that use queues.
+    // their clients elect a dispatcher among the pages that use queues. It rests at a gateway.
     if (dispatcher !== null && this.#closing === null)
       this.#stopDispatching ??= dispatcher.dispatch(context, () => performance.now())
     return (name, options) => openQueue(context, name, options)

@@ -15,6 +15,7 @@
  * to state.ts, and `nextAssigns` returns the lease (the znode that assigns it) to create. The main
  * loop of QueueDispatcher does everything else, including delayed and refused assignments.
  */
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import type { PreparedChange } from '../base/prepared-change.ts'
 import type { Op } from '../client/api.ts'
@@ -61,7 +62,7 @@ const READ_CONCURRENCY = 4
 /** The delay before `#announce` retries, in milliseconds. */
 const ANNOUNCE_RETRY_MS = 500
 
-export const warnOfProblem = (problem: unknown): void =>
+const warnOfProblem = (problem: unknown): void =>
   warnOnce(`tasks may have to wait, because their dispatcher has a problem: ${String(problem)}`)
 
 /** The options with their defaults. `keep` is null if it was omitted. */
@@ -90,10 +91,16 @@ export class Dispatcher {
   constructor(context: DispatcherContext, options: DispatcherOptions = {}) {
     this.#context = context
     this.#loads = new Loads(context.nodeAt === undefined ? READ_CONCURRENCY : START_CONCURRENCY)
+    const { onProblem = warnOfProblem } = options
     this.#options = {
       keep: options.keep ?? null,
       depose: options.depose ?? false,
-      onProblem: options.onProblem ?? warnOfProblem,
+      onProblem: (problem) => {
+        // Withdraw the announcement, because a gateway's client may have the missing identity.
+        if (context.nodeAt && hasCode(problem, 'NoAuth')) context.client.delete(LEADERS_DISPATCHER).catch(swallow())
+        context.onFailure?.(problem)
+        onProblem(problem)
+      },
     }
     this.ended = new Promise((resolve) => {
       this.#resolveEnded = resolve

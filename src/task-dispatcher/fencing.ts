@@ -171,6 +171,7 @@ export class TermClient {
       return (await this.commit(ops)) === null
     } catch (error) {
       if (!hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
+      this.#context.onFailure?.(error)
       return false
     }
   }

@@ -4,7 +4,7 @@ import { Client } from '../client/client.ts'
 import type { FramePipe } from '../client/frame-pipe.ts'
 import { memoryPipe } from '../client/memory-pipe.ts'
 import { randomFraction } from '../recipes/context.ts'
-import type { AppliedNode, QueueContext } from '../task-model/queue-context.ts'
+import type { AppliedNode, DispatcherContext } from '../task-model/queue-context.ts'
 import { Dispatcher } from './dispatcher.ts'
 
 /** The delay before a dispatcher that ended unexpectedly is restarted, in milliseconds. */
@@ -27,10 +27,10 @@ interface LeaderReplica {
  * takes over.
  */
 export class LeadersDispatcher {
-  readonly #context: Omit<QueueContext, 'client' | 'page'>
+  readonly #context: Omit<DispatcherContext, 'client' | 'page' | 'followPrepared'>
   #stop: (() => Promise<void>) | null = null
 
-  constructor(context: Omit<QueueContext, 'client' | 'page'>) {
+  constructor(context: Omit<DispatcherContext, 'client' | 'page' | 'followPrepared'>) {
     this.#context = context
   }
 

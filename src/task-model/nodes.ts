@@ -46,7 +46,7 @@ export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal
  * The path of an ephemeral node that exists while a dispatcher (the code that assigns tasks to
  * workers) runs in the process of the ensemble's leader. It never exists on ZooKeeper servers, and
  * is not created until the ensemble has a queue. Pages of release 0.3 read this path, so it must
- * keep its unrelated name.
+ * keep its unrelated name. The clients of a gateway run no dispatcher while it exists.
  */
 export const LEADERS_DISPATCHER = '/tk/adds-buckets'
 

@@ -1,6 +1,6 @@
 import { hasCode } from '../../base/errors.ts'
+import { warnOnce } from '../../client/known-options.ts'
 import type { Replica } from '../../replica/replica.ts'
-import { warnOfProblem } from '../../task-dispatcher/dispatcher.ts'
 import { LeadersDispatcher } from '../../task-dispatcher/leaders-dispatcher.ts'
 import { DISPATCHER_LOCK } from '../../task-dispatcher/page-dispatcher.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
@@ -17,10 +17,13 @@ export class StandaloneDispatcher {
   #isWanted = false
 
   constructor(context: Omit<QueueContext, 'client' | 'page'>) {
-    this.#dispatcher = new LeadersDispatcher(context, {
-      // The gateway has no identity. A client then takes over, and may have the one that an ACL names.
-      onProblem: (problem) => (hasCode(problem, 'NoAuth') ? this.#dispatcher.stop() : warnOfProblem(problem)),
-    })
+    // The gateway has no identity, but the client that takes over may have the one that an ACL names.
+    const onFailure = (error: unknown): void => {
+      if (!hasCode(error, 'NoAuth')) return
+      warnOnce(`an ACL locks the gateway out of a queue, so a client dispatches all tasks: ${error.message}`)
+      this.#dispatcher.stop()
+    }
+    this.#dispatcher = new LeadersDispatcher({ ...context, onFailure })
   }
 
   start(replica: Replica): void {

@@ -51,7 +51,7 @@ export interface ValueLimit {
 export const withoutFiles = ({ bytes }: ValueLimit): ValueLimit => ({
   bytes,
   spills: false,
-  remedy: "shorten it, or raise the queue's valueBytesMax, up to 256 KiB",
+  remedy: "pass a URL instead, or raise the queue's valueBytesMax, up to 256 KiB",
 })
 
 /**

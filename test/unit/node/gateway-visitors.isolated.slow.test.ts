@@ -10,7 +10,7 @@ import { Relay } from '../../browser/relay.ts'
 import { cliOf, RECENT_RELEASES, type Release } from '../../fixtures/releases/releases.ts'
 import { freePort, tabkeeper } from '../../integration/servers/process.ts'
 import { HERE } from './networked-devices.ts'
-import { closedLater, folder } from './node-devices.ts'
+import { closedLater, folder, group } from './node-devices.ts'
 
 const HOUR = 3_600_000
 const at = (port: number): string => `${HERE.host}:${port}`
@@ -66,14 +66,36 @@ test('a standalone gateway dispatches only while clients use queues', async () =
   }
 })
 
-test('a client dispatches if an ACL locks out a standalone gateway', async () => {
+const OWNER_ONLY = [{ scheme: 'auth', id: '', permissions: ['read', 'write'] }] as const
+const INVOICES = new QueuePaths('invoices')
+
+test.each(['ctl', 'stat'] as const)('a client dispatches if a standalone gateway may not use `%s`', async (node) => {
   const owner = await visit(at(await gateway()))
   await owner.addAuth('digest', 'ann:secret')
   await runJob(owner)
-  await owner.setAcl(new QueuePaths('invoices').ctl, [{ scheme: 'auth', id: '', permissions: ['read', 'write'] }])
+  await owner.setAcl(INVOICES[node], OWNER_ONLY)
   await runJob(owner)
-  expect(await owner.exists(LEADERS_DISPATCHER)).toBeNull()
+  await expect.poll(async () => (await owner.exists(INVOICES.lead))?.ephemeralOwner).toBe(await sessionOf(owner))
 })
+
+test('a client dispatches a queue for which the leader of an ensemble may not run', async () => {
+  const { signaling, secret } = await group()
+  const ensemble = { name: 'home', secret, signal: signaling, create: 'always' } as const
+  const { address } = closedLater(await Gateway.start({ listen: HERE, data: folder(), ensemble }))
+  const owner = await visit(at(address.port))
+  await owner.addAuth('digest', 'ann:secret')
+  await runJob(owner)
+  await owner.setAcl(INVOICES.ctl, OWNER_ONLY)
+  // A change of leader would delete this node too.
+  await owner.delete(INVOICES.lead)
+  await runJob(owner)
+  expect((await owner.exists(INVOICES.lead))?.ephemeralOwner).toBe(await sessionOf(owner))
+})
+
+async function sessionOf(keeper: Keeper): Promise<unknown> {
+  await keeper.create('/mine', null, { mode: 'ephemeral' })
+  return (await keeper.getData('/mine')).stat.ephemeralOwner
+}
 
 test.each(RECENT_RELEASES)('a client dispatches for the standalone gateway and the proxy of %s', async (release) => {
   const port = await released(release, 'gateway', '--data', folder())
@@ -90,7 +112,7 @@ test.each(RECENT_RELEASES)("a client of %s works with today's gateway, proxy and
   await runJob(today)
   await first.close()
   await runJob(await visit(server, release))
-  expect((await today.getChildren(DISPATCHER_LOCK)).children).toHaveLength(2)
+  await expect.poll(async () => (await today.getChildren(DISPATCHER_LOCK)).children).toHaveLength(2)
 })
 
 test('the proxy reports a silent server, and notices by itself that it is back', async () => {
@@ -112,7 +134,7 @@ test('without a file store, errors give advice that works', async () => {
   const keeper = await visit(at(await gateway()))
   const queue = keeper.queue('mail')
   const input = 'x'.repeat(40_000)
-  const advice = /: shorten it, or raise the queue's valueBytesMax/
+  const advice = /: pass a URL instead, or raise the queue's valueBytesMax/
   await expect(queue.add('echo', input)).rejects.toThrow(advice)
   await expect(queue.schedule('s', { every: HOUR }, { name: 'echo', input })).rejects.toThrow(advice)
   await queue.worker({ grow: () => input })
