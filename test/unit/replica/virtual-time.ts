@@ -47,6 +47,11 @@ export class VirtualTime implements Clock {
     }
   }
 
+  /** Lets time pass without running anything, as on a busy thread. */
+  block(ms: number): void {
+    this.#now += ms
+  }
+
   async advance(ms: number): Promise<void> {
     const until = this.#now + ms
     await settled()

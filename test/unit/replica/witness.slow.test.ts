@@ -129,6 +129,39 @@ test('the witness gets the only vote, and its leader keeps leading without a vot
   expect(tab.notices).toEqual([])
 })
 
+/** A leader whose witness has the only vote, and whose worker has just been busy for long. */
+async function afterLongTurn() {
+  const scene = await begun()
+  const { time, tab, page } = scene
+  page.latency = 100
+  expect(page.run()).toBe(true)
+  await time.advance(4000)
+  expect(witnessOf(configOf(tab.replica.peer.history))).not.toBeNull()
+  time.block(3000)
+  return scene
+}
+
+test('a leader keeps its witness when their worker is busy for long, as while it loads a queue', async () => {
+  const { time, tab, page } = await afterLongTurn()
+  const { role } = tab.replica.peer
+  const following = page.witness.peer?.role
+  await time.advance(3000)
+  expect(tab.replica.peer.role).toBe(role)
+  expect(page.witness.peer?.role).toBe(following)
+  await during(time, tab.client().create('/after'))
+})
+
+test('that leader serves nothing more if another page has taken the witness meanwhile', async () => {
+  const { time, keeper, tab } = await afterLongTurn()
+  keeper.writes += 1
+  const { peer } = tab.replica
+  await time.advance(0)
+  await time.until(() => {
+    if (peer.role.kind === 'leading') expect(peer.role.late).not.toBeNull()
+    return peer.role.kind === 'looking'
+  })
+})
+
 test('the only vote reaches the server although the page that had it ends before the first answer', async () => {
   const { time, keeper, tab: ann, page } = await begun()
   page.latency = 100
