@@ -139,6 +139,10 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   'nemesis-webkit': nemesis(180, '--workload', 'jobs', '--engine', 'webkit', '--seeds', '1-3'),
   'nemesis-firefox': nemesis(180, '--workload', 'jobs', '--engine', 'firefox'),
   'webkit-storage': npm('test:webkit', '--reloads', '200', '--aborts'),
+  'rolling-restart': {
+    ...vitest('--config', 'test/integration/servers/vitest.config.ts', 'rolling-restart'),
+    env: { FRESH_SEEDS: '1' },
+  },
   'nemesis-postgres': nemesis(120, '--store', 'postgres'),
   'nemesis-pgbouncer': nemesis(60, '--store', 'pgbouncer'),
   'sim-coverage': sim('--coverage'),
