@@ -50,6 +50,13 @@ export interface Acl {
 /** The data of a node: bytes, a string (stored as UTF-8), or null for no data. */
 export type Data = Uint8Array | string | null
 
+/**
+ * The data that was read from a node: a Uint8Array that TypeScript accepts in `new Blob`, `fetch`
+ * and WebCrypto. Unlike with `Uint8Array<ArrayBuffer>`, every Uint8Array can be assigned to it.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: only `any` is assignable both to ArrayBuffer and from ArrayBufferLike
+export type NodeBytes = Uint8Array & { readonly buffer: any }
+
 /** The kind of change that a watch reports, named as in ZooKeeper. */
 export type WatchEventType = 'NodeCreated' | 'NodeDeleted' | 'NodeDataChanged' | 'NodeChildrenChanged'
 /** A change of a watched node. */
@@ -182,7 +189,7 @@ export type ReadOp = { readonly op: 'getData' | 'getChildren'; readonly path: st
  * read of a missing node, does not affect the others.
  */
 export type ReadOpResult =
-  | { readonly op: 'getData'; readonly data: Uint8Array | null; readonly stat: Stat }
+  | { readonly op: 'getData'; readonly data: NodeBytes | null; readonly stat: Stat }
   | { readonly op: 'getChildren'; readonly children: readonly string[] }
   | { readonly op: 'error'; readonly error: ErrorCode }
 
@@ -291,7 +298,7 @@ export interface ZnodeClient {
    * if (data !== null) console.log(new TextDecoder().decode(data), stat.version) // hello 0
    * ```
    */
-  getData(path: string, options?: ReadOptions): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }>
+  getData(path: string, options?: ReadOptions): Promise<{ readonly data: NodeBytes | null; readonly stat: Stat }>
   /**
    * Replaces the node's data, and resolves with its new stat.
    *

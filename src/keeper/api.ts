@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../base/ids.ts'
-import type { ClientState, Stat } from '../client/api.ts'
+import type { ClientState, NodeBytes, Stat } from '../client/api.ts'
 import type { IceServers } from '../mesh/ice-source.ts'
 import type { Signaling } from '../signaling/signaling.ts'
 import type { KeeperHost } from './host.ts'
@@ -271,7 +271,7 @@ export interface OwnCopy {
    *
    * @throws `KeeperError` with `NoNode`.
    */
-  getData(path: string): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }>
+  getData(path: string): Promise<{ readonly data: NodeBytes | null; readonly stat: Stat }>
   /**
    * Resolves with the names (not the paths) of the node's children, and with its stat.
    *

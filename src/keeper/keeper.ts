@@ -9,6 +9,7 @@ import type {
   ClientState,
   CreateOptions,
   Data,
+  NodeBytes,
   Op,
   OpResult,
   ReadOp,
@@ -388,7 +389,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * if (data !== null) console.log(new TextDecoder().decode(data), stat.version) // Hello 0
    * ```
    */
-  getData(path: string, options?: ReadOptions): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }> {
+  getData(path: string, options?: ReadOptions): Promise<{ readonly data: NodeBytes | null; readonly stat: Stat }> {
     return this.#client.getData(path, options)
   }
   /**
@@ -761,7 +762,8 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * The queue's code is loaded lazily. If it cannot be loaded, for example because the site was
    * redeployed, the queue's methods reject with `UpdateNeeded`.
    *
-   * @typeParam M - Maps each task name to the types of its input and output.
+   * @typeParam M - Maps each task name to the types of its input and output. {@link TasksOf} derives
+   * it from the handlers. Without it, TypeScript checks no names, inputs or results.
    * @throws `KeeperError` with `BadArguments`.
    *
    * @example

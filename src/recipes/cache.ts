@@ -7,7 +7,7 @@ import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { abortError, unlessAborted } from '../client/abort.ts'
-import type { Stat, WatchNotice, ZnodeClient } from '../client/api.ts'
+import type { NodeBytes, Stat, WatchNotice, ZnodeClient } from '../client/api.ts'
 import { EventBuffer } from '../client/event-buffer.ts'
 import type { WrongNames } from '../client/known-options.ts'
 import { acrossSessions, forReads } from './across-sessions.ts'
@@ -28,7 +28,7 @@ export interface CachedNode {
   /** The node's full path. */
   readonly path: string
   /** The node's data, or null if it has none. */
-  readonly data: Uint8Array | null
+  readonly data: NodeBytes | null
   /** The node's stat when its data was read. The fields about its children may be outdated. */
   readonly stat: Stat
 }

@@ -8,7 +8,7 @@ import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
 import { Opaque } from '../base/opaque.ts'
-import type { CallOptions, Data, WatchNotice, ZnodeClient } from '../client/api.ts'
+import type { CallOptions, Data, NodeBytes, WatchNotice, ZnodeClient } from '../client/api.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
 import { acrossSessions, eventsAcrossSessions, untilSessionEnds } from './across-sessions.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
@@ -28,7 +28,7 @@ export interface Member {
   /** The id with which the member joined. */
   readonly id: string
   /** The member's data, or null if it has none. */
-  readonly data: Uint8Array | null
+  readonly data: NodeBytes | null
   /**
    * The member's session. In JSON it appears as `0x` and 16 hexadecimal digits, as in `inspect()`.
    */

@@ -9,7 +9,7 @@
 import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
-import type { Data, ZnodeClient } from '../client/api.ts'
+import type { Data, NodeBytes, ZnodeClient } from '../client/api.ts'
 import { checkData } from '../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
 import { pinSession } from './across-sessions.ts'
@@ -39,7 +39,7 @@ const PUT_OPTIONS: WrongNames<{ priority?: number }> = { priority: 'prio' }
 /** An item of a {@link PlainQueue}. */
 export interface QueueItem {
   /** The data that was passed to `put`, or null. */
-  readonly data: Uint8Array | null
+  readonly data: NodeBytes | null
   /** The item's priority, from 0 (taken first) to 999 (taken last). */
   readonly priority: number
 }

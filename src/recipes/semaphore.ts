@@ -83,19 +83,32 @@ export class Semaphore extends Opaque {
 
   /**
    * Acquires permits, runs the callback, and releases them when the callback's promise settles.
-   * Resolves with the callback's result, or rejects with its error. With `ifAvailable`, the
-   * callback may get null.
+   * Resolves with the callback's result, or rejects with its error. Without options, it acquires
+   * one permit.
    *
    * @throws `KeeperError` like {@link Semaphore.acquire}.
    */
-  async request<T>(options: PermitOptions, callback: (hold: Hold | null) => T | PromiseLike<T>): Promise<T> {
+  request<T>(callback: (hold: Hold) => T | PromiseLike<T>): Promise<T>
+  /** Waits for permits with these options, runs the callback, and releases them. */
+  request<T>(
+    options: PermitOptions & { readonly ifAvailable?: false },
+    callback: (hold: Hold) => T | PromiseLike<T>,
+  ): Promise<T>
+  /** With `ifAvailable`, runs the callback with null if the permits are not free now. */
+  request<T>(options: PermitOptions, callback: (hold: Hold | null) => T | PromiseLike<T>): Promise<T>
+  async request<T>(
+    ...rest:
+      | readonly [(hold: Hold) => T | PromiseLike<T>]
+      | readonly [PermitOptions, (hold: Hold) => T | PromiseLike<T>]
+  ): Promise<T> {
+    const [options, callback] = rest.length === 1 ? [{}, rest[0]] : rest
     checkCallback(callback)
     const hold = await this.#acquire(checkWait(options, PERMIT_OPTIONS))
-    if (hold === null) return await callback(null)
     try {
-      return await callback(hold)
+      // The hold is null only with `ifAvailable`, and that overload's callback accepts null.
+      return await callback(hold as Hold)
     } finally {
-      await hold.release()
+      await hold?.release()
     }
   }
 

@@ -38,6 +38,30 @@ export type SharedOf<T> = 'shared' extends keyof T ? Required<T>['shared'] : any
 export type TaskMap<M> = unknown extends M ? AnyTasks : { readonly [K in keyof M]: TaskType }
 
 /**
+ * Derives a {@link TaskMap} from an object of handlers. A task's input has the type of its
+ * handler's first parameter, and its result the awaited return type. A second parameter of the type
+ * `TaskContext<Shared>` declares the type of `shared`. See {@link TaskType} for values that arrive
+ * as another type, such as a Date.
+ *
+ * A module that calls `serveTasks(handlers)` can export `handlers`. Import it with `import type`,
+ * so that the page does not load the module.
+ *
+ * @example
+ * ```ts
+ * const handlers = { count: (text: string) => text.split(' ').length }
+ * const queue = keeper.queue<TasksOf<typeof handlers>>('words')
+ * await queue.worker(handlers)
+ * const task = await queue.add('count', 'one two three')
+ * console.log(await task.result()) // 3
+ * ```
+ */
+export type TasksOf<H> = {
+  readonly [K in keyof H]-?: NonNullable<H[K]> extends (input: infer In, context: infer Context) => infer Out
+    ? TaskType<In, Awaited<Out>, SharedOf<NonNullable<Context>>>
+    : never
+}
+
+/**
  * The {@link TaskMap} of a queue without a type parameter. It allows every task name, and
  * TypeScript does not check inputs and outputs.
  */
@@ -115,7 +139,7 @@ export interface AddOptions {
   readonly affinity?: string
   /**
    * The task's group. Groups are served in turns, and can have their own limits: see
-   * `queue.configure`. Any well-formed string of 1 to 128 characters.
+   * `queue.configure`. Any well-formed string of 1 to 255 characters.
    */
   readonly group?: string
   /**
@@ -162,8 +186,8 @@ export interface AddOptions {
 /** Deduplication options. A new task is a duplicate if another task with its key has not ended. */
 export interface DedupOptions {
   /**
-   * The deduplication key: 1 to 128 letters, digits or `._:@-`, of which the first is a letter, a
-   * digit or `_`.
+   * The deduplication key: any well-formed string of 1 to 255 characters. It is stored like an
+   * {@link AddOptions.id | id}, and errors name the stored form.
    */
   readonly key: string
   /**

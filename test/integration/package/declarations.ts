@@ -6,7 +6,7 @@ import { run } from './run.ts'
 const ENTRIES = ['index', 'node', 'react', 'testing', 'inspector', 'inline-worker', 'cloudflare']
 
 const PROGRAM = `import { createElement } from 'react'
-import { type BackoffOptions, Cache, Cell, type InvitationOptions, Keeper, KeeperError, TaskQueue } from 'tabkeeper'
+import { type BackoffOptions, Cache, Cell, type InvitationOptions, Keeper, KeeperError, TaskQueue, type TasksOf } from 'tabkeeper'
 import { KeeperProvider, useKeeper } from 'tabkeeper/react'
 
 export const open = (): Promise<Keeper> => Keeper.open({ ensemble: 'typed' })
@@ -14,6 +14,10 @@ export const isOurs = (error: unknown): boolean => error instanceof KeeperError 
 export const App = ({ keeper }: { keeper: Keeper }) => createElement(KeeperProvider, { keeper, children: null })
 export const useOurs = (): Keeper | null => useKeeper()
 export const options: [InvitationOptions, BackoffOptions] = [{ role: 'client' }, { delay: 100 }]
+
+const handlers = { count: async (text: string) => text.length }
+export const count = (keeper: Keeper) => keeper.queue<TasksOf<typeof handlers>>('q').add('count', 'text')
+export const blobOf = async (keeper: Keeper): Promise<Blob> => new Blob([(await keeper.getData('/a')).data ?? ''])
 
 // Released programs import classes as types without saying so.
 type Jobs = { double: { in: number; out: number } }

@@ -156,6 +156,12 @@ describe('a semaphore', () => {
     expect(order).toEqual(['large', 'small'])
   })
 
+  test('holds one permit during a request without options', async () => {
+    const semaphore = new Semaphore(await tabs.open(), 'pool', 2)
+    expect(await tabs.until(semaphore.request(() => semaphore.used()))).toBe(1)
+    expect(await tabs.until(semaphore.used())).toBe(0)
+  })
+
   test('refuses pages that disagree about its size, and impossible requests', async () => {
     const [a, b] = (await pages(2)) as [Tab, Tab]
     const hold = await tabs.until(new Semaphore(a, 'pool', 2).acquire())
