@@ -3,6 +3,7 @@ import type { WrongNames } from '../client/known-options.ts'
 import { checkWait, SIGNAL } from '../recipes/arguments.ts'
 import { checkInteger, checkTaskName } from '../task-model/names.ts'
 import type { TaskRecord } from '../task-model/records/task-record.ts'
+import { checkId } from '../task-model/task-ids.ts'
 import type { TaskState } from '../task-model/task-types.ts'
 
 /** Selects the tasks of `queue.tasks` and `queue.watchTasks`. An omitted filter matches all. */
@@ -79,7 +80,7 @@ export function checkQuery(query: TaskQuery): Wanted {
   return {
     states,
     name: name === undefined ? null : checkTaskName('name', name),
-    group: group === undefined ? null : group === null ? '' : checkTaskName('group', group),
+    group: group === undefined ? null : group === null ? '' : checkId('group', group),
     order,
     limit:
       limit === undefined || limit === Number.POSITIVE_INFINITY

@@ -8,10 +8,9 @@ const fail = (argument: string, why: string): never => {
 export const isWord = (value: string): boolean => /^[A-Za-z0-9_][A-Za-z0-9._:@-]{0,127}$/.test(value)
 
 /**
- * Checks a queue's name, the id of a schedule, or a key of `dedup` or `groups`, and returns it. It
- * must have 1 to 128 letters, digits and `._:@-`, of which the first is a letter, a digit or `_`. It
- * must not be `zookeeper`, a name that ZooKeeper reserves. Otherwise this throws BadArguments for
- * `argument`.
+ * Checks a queue's name or the id of a schedule, and returns it. It must have 1 to 128 letters,
+ * digits and `._:@-`, of which the first is a letter, a digit or `_`. It must not be `zookeeper`, a
+ * name that ZooKeeper reserves. Otherwise this throws BadArguments for `argument`.
  */
 export function checkWord(argument: string, value: unknown): string {
   return typeof value === 'string' && isWord(value) && value !== 'zookeeper'
@@ -23,7 +22,7 @@ export function checkWord(argument: string, value: unknown): string {
 }
 
 /**
- * Checks a task's name (the name of its handler), group or affinity, and returns it. It may be any
+ * Checks a task's name (the name of its handler) or affinity, and returns it. It may be any
  * string of 1 to 128 characters without lone surrogates.
  */
 export function checkTaskName(argument: string, value: unknown): string {

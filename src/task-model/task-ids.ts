@@ -9,7 +9,7 @@ const TASK_ID_MAX = 128
 const JOB_ID_MAX = 96
 const READABLE_MAX = 48
 
-/** Returns the id of a task or job as it was given. Throws BadArguments for `argument`. */
+/** Returns an id, a dedup key or a group as it was given. Throws BadArguments for `argument`. */
 export function checkId(argument: string, id: unknown): string {
   if (typeof id === 'string' && /^.{1,255}$/su.test(id) && id.isWellFormed()) return id
   throw refuse(argument, 'must be a well-formed string of 1 to 255 characters')

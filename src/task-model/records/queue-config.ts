@@ -1,7 +1,8 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
-import { checkInteger, checkNumber, checkWord, UNLIMITED } from '../names.ts'
+import { checkInteger, checkNumber, UNLIMITED } from '../names.ts'
+import { checkId, storedTaskId } from '../task-ids.ts'
 
 /**
  * A rate limit with a sliding window: at most `limit` tasks start within any `per` milliseconds.
@@ -83,8 +84,9 @@ export interface QueueConfig {
    */
   readonly eachGroup?: GroupLimits
   /**
-   * Limits by group name, for names of letters, digits or `._:@-` that start with a letter, a digit
-   * or `_`. An entry replaces `eachGroup` for its group; the two are not merged.
+   * Limits by group name. An entry replaces `eachGroup` for its group; the two are not merged. The
+   * names are stored like {@link AddOptions.id | ids}: `configure` accepts both forms, and the
+   * configuration that is returned has the stored one.
    */
   readonly groups?: Readonly<Record<string, GroupLimits>>
   /**
@@ -159,7 +161,7 @@ export function checkChange(change: ConfigChange): void {
   const { rate, eachGroup, groups } = change
   checkPart(rate, RATE, 'rate')
   checkLimits(eachGroup, 'eachGroup')
-  for (const [name, limits] of Object.entries(groups ?? {})) checkLimits(limits, `groups.${name}`)
+  for (const [name, limits] of Object.entries(groups ?? {})) checkLimits(limits, `groups.${checkId('groups', name)}`)
 }
 
 function checkLimits(limits: GroupLimits | undefined, argument: string): void {
@@ -226,8 +228,9 @@ export function checkConfig(config: QueueConfig): QueueConfig {
     throw refuse('paused', 'must be true or false')
   }
   if (typeof (groups ?? {}) !== 'object' || Array.isArray(groups)) throw refuse('groups', 'must be limits by name')
+  // Names are stored like ids, because 0.7 ignores a whole configuration that has any other name.
   const named = Object.entries(groups ?? {}).map(
-    ([name, limits]) => [checkWord('groups', name), checkGroup(`groups.${name}`, limits)] as const,
+    ([name, limits]) => [storedTaskId(name), checkGroup(`groups.${name}`, limits)] as const,
   )
   return {
     ...(paused === undefined ? {} : { paused }),
@@ -283,8 +286,11 @@ export function readConfig(bytes: Uint8Array | null): QueueConfig {
 }
 
 /** Returns a group's own limits or, if it has none, those of `eachGroup`. */
-export const limitsOf = (config: QueueConfig, group: string): GroupLimits =>
-  (Object.hasOwn(config.groups ?? {}, group) ? config.groups?.[group] : undefined) ?? config.eachGroup ?? {}
+export function limitsOf({ groups, eachGroup = {} }: QueueConfig, group: string): GroupLimits {
+  if (groups === undefined) return eachGroup
+  const name = group && storedTaskId(group)
+  return Object.hasOwn(groups, name) ? (groups[name] as GroupLimits) : eachGroup
+}
 
 /** True if the queue is paused, or limits which tasks may start or be added. */
 export const hasLimits = (config: QueueConfig): boolean => limitsStarts(config) || config.maxPending !== undefined

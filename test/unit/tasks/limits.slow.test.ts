@@ -219,7 +219,7 @@ describe('the queue', () => {
       { concurrency: -1 },
       { rate: { limit: 0, per: 1 } },
       { groups: { a: { weight: 0 } } },
-      { groups: { 'a/b': {} } },
+      { groups: { '': {} } },
       { maxPending: 0 },
       { paused: 1 },
     ]

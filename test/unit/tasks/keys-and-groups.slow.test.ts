@@ -1,0 +1,55 @@
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { storedTaskId } from '../../../src/task-model/task-ids.ts'
+import { RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { type Jobs, QueueTabs } from './queue-tabs.ts'
+
+let tabs: QueueTabs
+beforeEach(() => {
+  tabs = new QueueTabs()
+})
+afterEach(async () => {
+  expect(tabs.problems).toEqual([])
+  await tabs.close()
+})
+
+describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', '😀'.repeat(255)])('name %#', (name) => {
+  test('is a dedup key and a group, also under a dispatcher of 0.7', async () => {
+    await tabs.dispatch({}, undefined, undefined, RELEASE_0_7)
+    const { queue } = await tabs.openQueue()
+    const add = (key: string) => tabs.until(queue.add('double', 1, { dedup: { key }, group: name }))
+    const first = await add(name)
+    expect((await add(name)).id).toBe(first.id)
+    expect((await add('notes 7')).id).not.toBe(first.id)
+    await tabs.until(queue.worker({ double: (n) => 2 * n }))
+    expect(await tabs.until(first.result())).toBe(2)
+    expect((await add(name)).id).not.toBe(first.id)
+  })
+
+  test('has its own limits, which older tabs preserve', async () => {
+    await tabs.dispatch()
+    const { queue } = await tabs.openQueue()
+    const groups = { [name]: { ordered: true, stopOnFailure: true } }
+    const config = await tabs.until(queue.configure({ maxPending: 50, eachGroup: { ordered: true }, groups }))
+    expect(Object.keys(config.groups ?? {})).toEqual([storedTaskId(name)])
+    for (const release of [RELEASE_0_6, RELEASE_0_7]) {
+      const old = new release.TaskQueue<Jobs>(await tabs.open(undefined, undefined, release.Client), 'q')
+      await tabs.until(old.configure(await tabs.until(old.config())))
+      expect(await tabs.until(queue.config())).toEqual(config)
+    }
+
+    const behindFailure = async (group: string) => {
+      await tabs.until(queue.add('double', 0, { group }))
+      return tabs.until(queue.add('double', 1, { group }))
+    }
+    const stopped = await behindFailure(name)
+    const other = await behindFailure('Ann')
+    await tabs.until(queue.worker({ double: (n) => (n === 0 ? Promise.reject(new Error('zero')) : 2 * n) }))
+    expect(await tabs.until(other.result())).toBe(2)
+    await tabs.pass(1000)
+    const { value } = await tabs.until(queue.tasks({ group: name, state: ['waiting', 'blocked'] }).next())
+    expect(value).toMatchObject({ id: stopped.id, group: name })
+
+    await tabs.until(queue.configure({ groups: { ...config.groups, [name]: { ordered: true } } }))
+    expect(await tabs.until(stopped.result())).toBe(2)
+  })
+})
