@@ -65,6 +65,11 @@ export class ChannelRelay {
   readonly #neighbours: Neighbours
   readonly #clients: ClientRights | null
   readonly #stop: (() => void) | undefined
+  /**
+   * True once any page has used channels. Until then no route is needed, so announcements leave only
+   * once a second. Flooding each new link immediately would slow down tabs that open together.
+   */
+  #isUsed = false
 
   /**
    * `life` is the replica's incarnation, a number that grows with each restart. `clients` is null
@@ -75,7 +80,7 @@ export class ChannelRelay {
     this.#router = new Router(self as number as NodeId, life)
     this.#router.announce()
     this.#neighbours = new Neighbours(this.#router, platform)
-    const pace = (ms: number) => createPace(platform, ms, this.#router.ready, () => this.#send())
+    const pace = (ms: number) => createPace(platform, ms, this.#router.ready, () => this.#flush())
     this.#often = pace(SHOW_EVERY)
     this.#seldom = pace(SHOW_HIDDEN_EVERY)
     this.#stop = platform.every?.(SECOND, () => {
@@ -89,7 +94,7 @@ export class ChannelRelay {
         if (!this.#admits(node, page, this.#router.routes.of(node)?.streams ?? []))
           this.#links.get(node)?.close('a permission is gone')
       }
-      this.#send()
+      this.#flush()
     })
   }
 
@@ -110,6 +115,7 @@ export class ChannelRelay {
     const page = nodeOf(session)
     link.onframe = () => {
       this.#links.get(page)?.close('there is a newer link')
+      this.#isUsed = true
       this.#pages.set(page, { session, isLimited, messages: 0, bytes: 0 })
       link.send(new Writer().long(this.#router.self).finish())
       this.#add(page, link)
@@ -156,7 +162,7 @@ export class ChannelRelay {
     this.#stop?.()
     for (const page of this.#pages.keys()) this.#router.linkClosed(page)
     this.#pages.clear()
-    this.#send(true)
+    this.#flush(true)
   }
 
   #add(peer: NodeId, link: ByteChannel): void {
@@ -193,7 +199,10 @@ export class ChannelRelay {
     const page = this.#pages.get(peer)
     const routed = isAnnouncement(message) ? null : decodeRouted(message)
     if (page !== undefined && !this.#check(peer, page, message, routed)) return
-    if (routed === null) this.#router.announced(peer, message)
+    if (routed === null) {
+      // Only pages have sessions.
+      if (this.#router.announced(peer, message)?.session) this.#isUsed = true
+    }
     // `relay` returns false if a queue is full. A page is then paused until there is space.
     else if (!this.#router.relay(peer, routed, message) && page !== undefined) this.#hold(peer)
   }
@@ -235,11 +244,15 @@ export class ChannelRelay {
     this.#links.get(page)?.hold?.(true)
   }
 
+  #send(): void {
+    if (this.#isUsed) this.#flush()
+  }
+
   /**
    * Sends what is due, and resumes the paused pages that may send again. `isLast` skips the
    * throttle for visible pages, because this replica is ending.
    */
-  #send(isLast = false): void {
+  #flush(isLast = false): void {
     const router = this.#router
     const [isTime, isTimeForHidden] = [isLast || this.#often.isTime(), this.#seldom.isTime()]
     this.#links.send({

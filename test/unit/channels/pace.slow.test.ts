@@ -1,6 +1,8 @@
 import { describe, expect, it, vi } from 'vitest'
+import type { ReplicaId } from '../../../src/base/ids.ts'
+import { ChannelRelay } from '../../../src/replica/channels/relay.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
-import { messages, Tab, World } from './world.ts'
+import { messages, Page, Tab, World } from './world.ts'
 
 const CURSORS = 5
 
@@ -223,4 +225,21 @@ describe('two linked replicas', () => {
     }
     expect([theirs.others[0]?.data, every.mock.calls]).toEqual([20, []])
   })
+})
+
+it('new links are announced once a second until a page opens a channel, and immediately from then on', async () => {
+  const world = new World()
+  // These members have no Page, which would connect immediately.
+  const tabs = ([1, 2, 3, 4, 5, 6] as ReplicaId[]).map(
+    (id) => ({ id, host: new ChannelRelay(id, 1, world.time.platform(), {}), links: new Map() }) as Tab,
+  )
+  const frames = vi.spyOn(world, 'backlog')
+  for (const [at, tab] of tabs.slice(1).entries()) {
+    world.link(tabs[at] as Tab, tab)
+    await world.time.advance(40)
+  }
+  expect(frames).not.toHaveBeenCalled()
+  const ends = [0, 5].map((at) => new Page(world, (tabs[at] as Tab).host, BigInt(100 + at)).channel())
+  await world.time.advance(500)
+  expect(ends.map((one) => one.others.length)).toEqual([1, 1])
 })
