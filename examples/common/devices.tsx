@@ -3,6 +3,7 @@ import { useEffect, useState } from 'react'
 import type { GuestInfo, Keeper } from 'tabkeeper'
 import { useMembers, useMembership, useServeGuests } from 'tabkeeper/react'
 import { Action } from './action.tsx'
+import { useFitness } from './fitness.ts'
 import { Link, linkWarning, type Offer } from './link.tsx'
 import { count, type Totals } from './status.ts'
 import { useTool } from './tool.ts'
@@ -66,6 +67,7 @@ interface Props {
 export function Devices({ keeper, devices, totals, isWorking, setWorking }: Props) {
   const { name: queue, signaling, task, check, words } = useTool()
   const { links, guests, error } = useServeGuests(queue, { check })
+  const { problem } = useFitness()
   const [offer, setOffer] = useState<Offer>()
   const show = async (link: string, text: string) => setOffer({ link, text, warning: await linkWarning(signaling) })
   const addDevice = async () =>
@@ -73,7 +75,10 @@ export function Devices({ keeper, devices, totals, isWorking, setWorking }: Prop
   const addVolunteer = async () => {
     const terms = { queue, tasks: [task], expires: DAY, page: `${page}?volunteer` }
     const link = await keeper.invitation({ role: 'guest', ...terms })
-    await show(link, `This link lets a volunteer see and ${words.verb} ${words.files} for a day`)
+    await show(
+      link,
+      `This link lets a volunteer see and ${words.verb} ${words.files} for a day, and see all their names`,
+    )
   }
   // All members know the secret, so only a new secret removes one.
   const removeDevices = async () =>
@@ -91,9 +96,13 @@ export function Devices({ keeper, devices, totals, isWorking, setWorking }: Prop
           </li>
         ))}
       </ul>
-      <label>
-        <input type="checkbox" checked={isWorking} onChange={() => setWorking(!isWorking)} /> {words.toggle}
-      </label>
+      {problem ? (
+        <p role="alert">{problem}</p>
+      ) : (
+        <label>
+          <input type="checkbox" checked={isWorking} onChange={() => setWorking(!isWorking)} /> {words.toggle}
+        </label>
+      )}
       <div className="buttons">
         <Action run={addDevice}>Add a device</Action>
         <Action run={addVolunteer}>Add a volunteer</Action>

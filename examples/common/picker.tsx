@@ -1,6 +1,7 @@
-// Lets the user drop or choose files.
+// Lets the user drop or choose files, or take a sample.
 import { type FileWithPath, fromEvent } from 'file-selector'
 import { type SyntheticEvent, useState } from 'react'
+import { Action } from './action.tsx'
 
 export interface Chosen {
   /** The file's name, after the folders that were chosen with it. */
@@ -14,16 +15,25 @@ const SYSTEM_FILE =
 
 const { compare } = new Intl.Collator('en', { numeric: true })
 
+async function fetchSample([path, url]: [string, string]): Promise<Chosen> {
+  const response = await fetch(url).catch(() => null)
+  if (!response?.ok) throw new Error('The sample could not be downloaded. Check the connection, and try again.')
+  const blob = await response.blob()
+  return { path, file: new File([blob], path, { type: blob.type, lastModified: 0 }) }
+}
+
 interface Props {
   readonly legend: string
   /** The label of the button that chooses files. */
   readonly label: string
   readonly accept: string
+  /** The address of each file of the sample, by its name. */
+  readonly sample: Readonly<Record<string, string>>
   /** Takes the files, sorted by path, and resolves with a note for the user. */
   readonly add: (chosen: readonly Chosen[]) => Promise<string>
 }
 
-export function Picker({ legend, label, accept, add }: Props) {
+export function Picker({ legend, label, accept, sample, add }: Props) {
   const [note, setNote] = useState('')
   const [problem, setProblem] = useState('')
 
@@ -42,6 +52,11 @@ export function Picker({ legend, label, accept, add }: Props) {
   }
   const take = (event: SyntheticEvent) => read(event).catch(({ message }) => setProblem(message))
 
+  async function addSample() {
+    setProblem('')
+    setNote(await add(await Promise.all(Object.entries(sample).map(fetchSample))))
+  }
+
   return (
     <fieldset onDragOver={(event) => event.preventDefault()} onDrop={take} onChange={take}>
       <legend>{legend}</legend>
@@ -52,6 +67,7 @@ export function Picker({ legend, label, accept, add }: Props) {
         <label className="button">
           Choose a folder <input type="file" {...{ webkitdirectory: '' }} />
         </label>
+        <Action run={addSample}>Try a sample</Action>
       </div>
       <p className="hint" aria-live="polite">
         {note}

@@ -71,7 +71,7 @@ const RELOAD = 'Reload this page to continue.'
 
 /** The library's messages are written for developers. Other notices need no action by the user. */
 export const NOTICES: Readonly<Record<string, string>> = {
-  NoQuorum: 'Waiting for your other devices. Check the connection, and open this page on the one that you used last.',
+  NoQuorum: 'Waiting for the server or your other devices. Check the connection.',
   FounderNeeded: 'Waiting for the device that invited you. Is its page still open?',
   NoPath: 'Another device cannot be reached. Try connecting both to the same network.',
   DeviceFull: 'One of your devices is out of space.',

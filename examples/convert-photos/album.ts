@@ -1,13 +1,14 @@
-// Stores the album. Each selection of files is one job, and one node with the names of the files.
-import { JobIncompleteError, type Keeper, TaskError } from 'tabkeeper'
+// Stores the album. Each selection of files is one job, whose `shared` value has their names.
+import { JobIncompleteError, type JobResult, type Keeper, type ListedJob, TaskError } from 'tabkeeper'
 import { formatOf } from '../common/images.ts'
 import type { Chosen } from '../common/picker.tsx'
+import { OLD_LIST, orOldShared } from './compat.ts'
 
 export const QUEUE = 'photos'
-export const ALBUM = '/album'
+export const SAVINGS = '/savings'
 const YEAR = 365 * 86_400_000
-/** A selection must fit into one node. This is enough for about 15,000 files. */
-const SELECTION_BYTES_MAX = 900_000
+/** How long adding and downloading wait for names from another device, in milliseconds. */
+const NAMES_TIMEOUT = 10_000
 
 export interface Settings {
   /** The longer side of a result at most, in pixels. With null, only WebP's own limit applies. */
@@ -18,29 +19,50 @@ export interface Settings {
 
 export const DEFAULT_SETTINGS: Settings = { side: null, quality: 75 }
 
-export interface Selection {
-  /** The id of the job, and the name of the node. */
-  readonly id: string
-  readonly addedAt: number
-  /** The id of the device that has added the files. */
-  readonly addedBy?: string
-  readonly settings?: Settings
+export type Entry = readonly [path: string, size: number]
+
+/** A job's `meta`. */
+export interface Meta {
+  /** The number of photos. */
+  readonly total: number
+  /** The id of the device that has added them. */
+  readonly addedBy: string | undefined
+}
+
+/** A job's `shared` value. The names are too long for `meta`. */
+export interface Shared extends Settings {
   /** The job's inputs, in their order. */
   readonly photos: readonly Entry[]
   /** The files that are not images. */
   readonly skipped: readonly Entry[]
 }
 
-type Entry = readonly [path: string, size: number]
+export type Listed = ListedJob<Meta, Blob>
 
-/** The node with the space that a selection saves. */
-export const savingsPath = ({ id, addedAt }: Selection): string => `/savings/${id}-${addedAt}`
-
-export interface Converted {
-  readonly index: number
-  readonly path: string
-  readonly image: Blob
+export interface Selection extends Meta {
+  readonly id: string
+  /** Unlike the id, this changes when the same files are added after the album was cleared. */
+  readonly key: string
+  /** COMPAT(0.7): its selections may have no job. */
+  readonly listed: Listed | undefined
+  /** Undefined until it has arrived. A long list is a file, which only an absent device may have. */
+  readonly shared: Shared | undefined
 }
+
+export const pathOf = ({ shared }: Selection, index: number): string =>
+  shared?.photos[index]?.[0] ?? `Photo ${index + 1}`
+
+/** Waits a while for the names that have not arrived. The page shows which are still missing. */
+export const withNames = (album: readonly Selection[]): Promise<Selection[]> =>
+  Promise.all(
+    album.map(async (selection) => {
+      const fetchNames = () => selection.listed?.job.shared<Shared>({ timeout: NAMES_TIMEOUT }).catch(() => undefined)
+      return { ...selection, shared: selection.shared ?? (await fetchNames()) }
+    }),
+  )
+
+const entriesIn = (album: readonly Selection[], kind: 'photos' | 'skipped') =>
+  album.flatMap(({ shared }) => shared?.[kind] ?? [])
 
 /** Adds the files that the album lacks, and resolves with their number once all are stored. */
 export async function addFiles(
@@ -52,31 +74,40 @@ export async function addFiles(
   const entries = chosen.map(({ path, file }): Entry => [path, file.size])
   const files = new Map(chosen.map(({ file }, at) => [String(entries[at]), file]))
   const fileOf = (entry: Entry) => files.get(String(entry))
-  const start = ({ id, photos, settings: shared = DEFAULT_SETTINGS }: Selection) =>
-    keeper.queue(QUEUE).map('convert', photos.map(fileOf), { id, shared, keepFor: YEAR, keepAwake: true })
-
-  // With a known id, `map` adds only the inputs that are missing, such as after a reload.
-  const jobs = await Promise.all(album.filter(({ photos }) => photos.length > 0 && photos.every(fileOf)).map(start))
-
-  const known = new Set(album.flatMap(({ photos }) => photos).map(String))
-  // This browser may read a file that another one has skipped.
-  for (const entry of album.flatMap(({ skipped }) => skipped).filter(fileOf))
-    if (!(await isPhoto(fileOf(entry)!))) known.add(String(entry))
-  const fresh = entries.filter((entry) => !known.has(String(entry)))
-  if (fresh.length > 0) {
-    const { browser } = await keeper.inspect()
-    const selection = { ...(await select(fresh, settings, (entry) => fileOf(entry)!)), addedBy: browser }
-    if (selection.photos.length > 0) jobs.push(await start(selection))
-    await keeper.create(`${ALBUM}/${selection.id}`, JSON.stringify(selection), { parents: true, ifMissing: true })
+  const { browser: addedBy } = await keeper.inspect()
+  function start(id: string, shared: Shared) {
+    const meta: Meta = { total: shared.photos.length, addedBy }
+    const options = { id, meta, shared: orOldShared(id, shared), keepFor: YEAR, keepAwake: true }
+    return keeper.queue(QUEUE).map('convert', shared.photos.map(fileOf), options)
   }
+
+  const named = await withNames(album)
+  // With a known id, `map` adds only the inputs that are missing, such as after a reload.
+  const jobs = await Promise.all(
+    named.flatMap(({ id, total, shared }) => (total > 0 && shared?.photos.every(fileOf) ? start(id, shared) : [])),
+  )
+
+  const known = new Set(entriesIn(named, 'photos').map(String))
+  const knownSkipped = new Set(entriesIn(named, 'skipped').map(String))
+  const photos: Entry[] = []
+  const skipped: Entry[] = []
+  for (const entry of entries.filter((one) => !known.has(String(one)))) {
+    // This browser may read a file that another one has skipped.
+    if (await isPhoto(fileOf(entry)!)) photos.push(entry)
+    else if (!knownSkipped.has(String(entry))) skipped.push(entry)
+  }
+  // The other files get a job without items, so that no volunteer receives their names.
+  if (skipped.length > 0)
+    jobs.push(await start(`skipped-${await hashOf(skipped)}`, { ...settings, photos: [], skipped }))
+  if (photos.length > 0) jobs.push(await start(`photos-${await hashOf(photos)}`, { ...settings, photos, skipped: [] }))
   await Promise.all(jobs.map((job) => job.added))
-  return fresh.length
+  return photos.length + skipped.length
 }
 
 /** Returns the paths of the skipped files, without those that another browser has added since. */
 export function skippedIn(album: readonly Selection[]): string[] {
-  const skipped = new Map(album.flatMap(({ skipped }) => skipped).map((entry) => [String(entry), entry[0]]))
-  for (const entry of album.flatMap(({ photos }) => photos)) skipped.delete(String(entry))
+  const skipped = new Map(entriesIn(album, 'skipped').map((entry) => [String(entry), entry[0]]))
+  for (const entry of entriesIn(album, 'photos')) skipped.delete(String(entry))
   return [...skipped.values()]
 }
 
@@ -103,55 +134,34 @@ async function decodesTiff(file: File): Promise<boolean> {
 }
 
 /** The same files get the same id, so dropping a folder twice starts only one job. */
-async function select(
-  entries: readonly Entry[],
-  settings: Settings,
-  fileOf: (entry: Entry) => File,
-): Promise<Selection> {
+async function hashOf(entries: readonly Entry[]): Promise<string> {
   const bytes = new TextEncoder().encode(JSON.stringify(entries))
-  if (bytes.length > SELECTION_BYTES_MAX) throw new Error('These are too many files. Add them in several parts.')
-  const hash = new DataView(await crypto.subtle.digest('SHA-256', bytes)).getBigUint64(0).toString(36)
-  const photos: Entry[] = []
-  const skipped: Entry[] = []
-  for (const entry of entries) {
-    if (await isPhoto(fileOf(entry))) photos.push(entry)
-    else skipped.push(entry)
-  }
-  return { id: `${hash}-${photos.length}`, addedAt: Date.now(), settings, photos, skipped }
+  return new DataView(await crypto.subtle.digest('SHA-256', bytes)).getBigUint64(0).toString(36)
 }
 
 /** Yields the results, by default in order. The library fetches only a few ahead of the caller. */
 export async function* converted(
-  keeper: Keeper,
-  { id, photos }: Selection,
+  { listed }: Selection,
   signal: AbortSignal,
   { ordered = true } = {},
-): AsyncGenerator<Converted> {
-  const job = await keeper.queue(QUEUE).job<Blob>(id)
+): AsyncGenerator<JobResult<Blob>> {
   try {
-    for await (const { index, value } of job?.results({ ordered, signal }) ?? [])
-      yield { index, path: photos[index]![0], image: value }
+    yield* listed?.job.results({ ordered, signal }) ?? []
   } catch (error) {
     // These errors follow the last result, and the page already shows which photos are missing.
     if (!(error instanceof TaskError || error instanceof JobIncompleteError)) throw error
   }
 }
 
-/** Returns a line for each photo that has failed. */
-export async function failures(keeper: Keeper, { id, photos }: Selection): Promise<string[]> {
-  const job = await keeper.queue(QUEUE).job(id)
-  const failed = (await job?.failures()) ?? []
-  return failed.map(({ index, failure }) => `${photos[index]![0]}: ${failure.message}`)
-}
-
 /** Converts the failed photos again, and those whose result only an absent device has. */
-export async function retry(keeper: Keeper): Promise<void> {
-  for (const job of await keeper.queue(QUEUE).jobs()) await job.retry()
+export async function retry(album: readonly Selection[]): Promise<void> {
+  for (const { listed } of album) await listed?.job.retry()
 }
 
-export async function clear(keeper: Keeper, album: readonly Selection[]): Promise<void> {
-  const jobs = await keeper.queue(QUEUE).jobs()
-  await Promise.all([...jobs.map((job) => job.delete()), ...album.map(({ id }) => keeper.delete(`${ALBUM}/${id}`))])
-  for (const path of album.map(savingsPath))
-    await keeper.delete(path).catch((error) => error.code === 'NoNode' || Promise.reject(error))
+export async function clear(keeper: Keeper, jobs: readonly Listed[], album: readonly Selection[]): Promise<void> {
+  await Promise.all(jobs.map(({ job }) => job.delete()))
+  const paths = album.flatMap(({ id, key }) => [`${OLD_LIST}/${id}`, `${SAVINGS}/${key}`])
+  await Promise.all(
+    paths.map((path) => keeper.delete(path).catch((error) => error.code === 'NoNode' || Promise.reject(error))),
+  )
 }

@@ -1,11 +1,10 @@
 // Saves the album as a ZIP file. A download that starts during a job ends with its last photo.
 import { downloadZip } from 'client-zip'
 import { useState } from 'react'
-import type { Keeper } from 'tabkeeper'
 import { Action } from '../common/action.tsx'
 import { saveAs } from '../common/save.ts'
 import { count } from '../common/status.ts'
-import { converted, retry, type Selection } from './album.ts'
+import { converted, pathOf, retry, type Selection, withNames } from './album.ts'
 
 declare const showSaveFilePicker: ((options: { suggestedName: string }) => Promise<FileSystemFileHandle>) | undefined
 
@@ -13,7 +12,7 @@ const FILE_NAME = 'photos.zip'
 /** After this many milliseconds without a photo, the page explains what it waits for. */
 const STALLED_AFTER = 10_000
 
-export function Download({ keeper, album }: { keeper: Keeper; album: readonly Selection[] }) {
+export function Download({ album }: { album: readonly Selection[] }) {
   const [running, setRunning] = useState<AbortController>()
   const [isStalled, setStalled] = useState(false)
   const [note, setNote] = useState('')
@@ -31,10 +30,10 @@ export function Download({ keeper, album }: { keeper: Keeper; album: readonly Se
     }
     async function* entries() {
       report()
-      for (const selection of album)
-        for await (const { path, image } of converted(keeper, selection, stop.signal)) {
+      for (const selection of await withNames(album))
+        for await (const { index, value } of converted(selection, stop.signal)) {
           report()
-          yield { name: takeName(path, names), input: image }
+          yield { name: takeName(pathOf(selection, index), names), input: value }
         }
     }
     try {
@@ -58,7 +57,7 @@ export function Download({ keeper, album }: { keeper: Keeper; album: readonly Se
         Download all
       </Action>
       {running && <Action run={async () => running.abort()}>Cancel download</Action>}
-      {isStalled && <Action run={() => retry(keeper)}>Convert missing photos</Action>}
+      {isStalled && <Action run={() => retry(album)}>Convert missing photos</Action>}
       <p className="hint">
         {isStalled ? 'The next photo is still being converted, or is on a device that is away.' : note}
       </p>

@@ -1,50 +1,51 @@
 // The page of a member: it converts photos, and shows the same album as the user's other devices.
-import { useCallback, useEffect, useMemo, useState } from 'react'
-import { type JobProgress, type Keeper, TaskCancelledError } from 'tabkeeper'
-import { useJob, useValue, useValues, useWorker } from 'tabkeeper/react'
+import { useCallback, useEffect, useState } from 'react'
+import { type Keeper, TaskCancelledError } from 'tabkeeper'
+import { useValue, useWorker } from 'tabkeeper/react'
 import { Action } from '../common/action.tsx'
 import { Devices, useDevices } from '../common/devices.tsx'
+import { useFitness } from '../common/fitness.ts'
+import { useFailures } from '../common/loaded.ts'
 import { type Chosen, Picker } from '../common/picker.tsx'
 import { Progress } from '../common/progress.tsx'
 import { count, totalsOf } from '../common/status.ts'
 import { useTool } from '../common/tool.ts'
-import { ALBUM, addFiles, clear, DEFAULT_SETTINGS, failures, QUEUE, retry, type Selection, skippedIn } from './album.ts'
+import { addFiles, clear, DEFAULT_SETTINGS, type Listed, pathOf, QUEUE, retry, type Selection } from './album.ts'
 import { Download } from './download.tsx'
 import { type Savings, savingsText, useSavings } from './savings.ts'
 import { SettingsFields } from './settings.tsx'
 import { Thumbnails } from './thumbnails.tsx'
+import { useAlbum } from './use-album.ts'
 
-interface JobState {
-  readonly progress: JobProgress | null
-  readonly savings: Savings
-}
+const SAMPLE = Object.fromEntries(
+  Object.entries(import.meta.glob<string>('../samples/*.jpg', { query: '?url', import: 'default', eager: true })).map(
+    ([path, url]) => [path.split('/').at(-1)!, url],
+  ),
+)
 
-type OnChange = (id: string, state: JobState) => void
+type OnSavings = (key: string, savings: Savings) => void
 
 export function Photos({ keeper }: { keeper: Keeper }) {
   const { startWorker, slots } = useTool()
-  const [isWorking, setWorking] = useState(true)
+  const [isSwitchedOn, setSwitchedOn] = useState(true)
+  const isWorking = useFitness().isFit && isSwitchedOn
   const worker = useWorker(isWorking ? QUEUE : null, startWorker, { slots, renewAfter: 50, keepAwake: true })
   const devices = useDevices(keeper, isWorking && worker.error === null)
   const hasOthers = devices.some(({ isOwn }) => !isOwn)
   const [settings, setSettings, stored] = useValue('/settings', DEFAULT_SETTINGS)
 
-  const { values, isPending, error } = useValues<Selection>(ALBUM)
-  const album = useMemo(
-    () => values.flatMap(({ value }) => value ?? []).sort((a, b) => a.addedAt - b.addedAt),
-    [values],
-  )
-  const skipped = useMemo(() => skippedIn(album), [album])
-  const [jobs, setJobs] = useState<Record<string, JobState>>({})
-  const onChange = useCallback<OnChange>((id, state) => setJobs((all) => ({ ...all, [id]: state })), [])
-  const total = album.reduce((sum, { id, photos }) => sum + (id in jobs ? photos.length : 0), 0)
+  const { album, jobs, skipped, isPending, error } = useAlbum()
+  const [savings, setSavings] = useState<Record<string, Savings>>({})
+  const onSavings = useCallback<OnSavings>((key, saved) => setSavings((all) => ({ ...all, [key]: saved })), [])
+  const withPhotos = album.filter((selection) => selection.total > 0)
+  const total = withPhotos.reduce((sum, selection) => sum + selection.total, 0)
   const totals = totalsOf(
-    album.flatMap(({ id }) => jobs[id]?.progress ?? []),
+    withPhotos.map(({ listed }) => listed!.progress),
     total,
   )
 
   const [adding, setAdding] = useState(0)
-  const isAdding = adding > 0 || album.some(({ id }) => !(id in jobs))
+  const isAdding = adding > 0
   async function add(chosen: readonly Chosen[]) {
     setAdding((n) => n + 1)
     try {
@@ -59,7 +60,7 @@ export function Photos({ keeper }: { keeper: Keeper }) {
     }
   }
   const confirmClear = async () =>
-    confirm('Delete this album on all devices? Your original files are not changed.') && clear(keeper, album)
+    confirm('Delete this album on all devices? Your original files are not changed.') && clear(keeper, jobs, album)
 
   if ((isPending || stored.isPending) && !error) return <p>Loading your album…</p>
   return (
@@ -67,17 +68,29 @@ export function Photos({ keeper }: { keeper: Keeper }) {
       <div className="stack">
         <section className="card" aria-label="Convert">
           <SettingsFields settings={settings} set={setSettings} />
-          <Picker legend="Drop photos or a folder here" label="Choose photos" accept="image/*" add={add} />
+          <Picker
+            legend="Drop photos or a folder here"
+            label="Choose photos"
+            accept="image/*"
+            sample={SAMPLE}
+            add={add}
+          />
           {total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers }} />}
-          <p id="savings">{savingsText(album.flatMap(({ id }) => jobs[id]?.savings ?? []))}</p>
+          <p id="savings">{savingsText(album.flatMap(({ key }) => savings[key] ?? []))}</p>
           <div className="buttons">
-            {totals.done > 0 && <Download keeper={keeper} album={album} />}
-            {totals.failed > 0 && <Action run={() => retry(keeper)}>Retry failures</Action>}
+            {totals.done > 0 && <Download album={withPhotos} />}
+            {totals.failed > 0 && <Action run={() => retry(withPhotos)}>Retry failures</Action>}
             {album.length > 0 && <Action run={confirmClear}>Clear</Action>}
           </div>
           <p role="alert">{(worker.error ?? error ?? stored.error)?.message}</p>
         </section>
-        <Devices keeper={keeper} devices={devices} totals={totals} isWorking={isWorking} setWorking={setWorking} />
+        <Devices
+          keeper={keeper}
+          devices={devices}
+          totals={totals}
+          isWorking={isSwitchedOn}
+          setWorking={setSwitchedOn}
+        />
       </div>
       <section className="card" id="results">
         <h2>Album</h2>
@@ -88,45 +101,47 @@ export function Photos({ keeper }: { keeper: Keeper }) {
           </p>
         )}
         <Names title={`${count(skipped.length, 'file')} skipped (no image that this browser reads)`} lines={skipped} />
-        {album.map((selection) => (
-          <Selected key={selection.id} keeper={keeper} selection={selection} onChange={onChange} />
+        {withPhotos.map((selection) => (
+          <Selected
+            key={selection.key}
+            keeper={keeper}
+            selection={selection}
+            listed={selection.listed!}
+            onSavings={onSavings}
+          />
         ))}
       </section>
     </div>
   )
 }
 
-/** Follows the job of one selection, and shows its problems and its photos. */
-function Selected({ keeper, selection, onChange }: { keeper: Keeper; selection: Selection; onChange: OnChange }) {
-  const { id, photos } = selection
-  // By default, the hook would fetch all results and keep them in memory.
-  const { progress, isPending, error } = useJob(QUEUE, id, { results: false })
+interface SelectedProps {
+  readonly keeper: Keeper
+  readonly selection: Selection
+  readonly listed: Listed
+  readonly onSavings: OnSavings
+}
+
+/** Shows the problems and the photos of one selection. */
+function Selected({ keeper, selection, listed, onSavings }: SelectedProps) {
+  const { key, total, shared } = selection
+  const { progress } = listed
   const savings = useSavings(keeper, selection, progress)
-  useEffect(() => {
-    if (!isPending) onChange(id, { progress, savings })
-  }, [id, progress, savings, isPending, onChange])
-
-  const [failed, setFailed] = useState<readonly string[]>([])
-  useEffect(() => {
-    if (!progress?.failed) return setFailed([])
-    let isCurrent = true
-    const show = (lines: string[]) => isCurrent && setFailed(lines)
-    failures(keeper, selection).then(show, ({ message }) => show([message]))
-    return () => {
-      isCurrent = false
-    }
-  }, [keeper, selection, progress?.failed])
-
-  const isIncomplete = !isPending && progress?.inputs !== 'adding' && (progress?.total ?? 0) < photos.length
+  useEffect(() => onSavings(key, savings), [key, savings, onSavings])
+  const failed = useFailures(listed).map(({ index, failure }) => `${pathOf(selection, index)}: ${failure.message}`)
+  const isIncomplete = progress.inputs !== 'adding' && progress.total < total
   return (
     <>
       <p role="alert">
-        {isIncomplete
-          ? `Not all of the ${count(photos.length, 'photo')} that start with ${photos[0]![0]} are stored. Choose them again to continue.`
-          : error?.message}
+        {isIncomplete &&
+          `Not all of the ${count(total, 'photo')} that start with ${pathOf(selection, 0)} are stored. Choose them again to continue.`}
+      </p>
+      <p className="hint">
+        {!shared &&
+          `Fetching the names of ${count(total, 'photo')} from your devices… Until then they are saved under numbers, and could be added twice.`}
       </p>
       <Names title={`${count(failed.length, 'photo')} failed`} lines={failed} />
-      <Thumbnails keeper={keeper} selection={selection} done={progress?.done ?? 0} />
+      <Thumbnails selection={selection} progress={progress} />
     </>
   )
 }

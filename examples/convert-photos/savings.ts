@@ -4,7 +4,8 @@ import type { JobProgress, Keeper } from 'tabkeeper'
 import { useValue } from 'tabkeeper/react'
 import { useDeviceId } from '../common/devices.tsx'
 import { count } from '../common/status.ts'
-import { converted, type Selection, savingsPath } from './album.ts'
+import { converted, SAVINGS, type Selection } from './album.ts'
+import { useReading } from './use-reading.ts'
 
 /** The number of compared photos, and their sizes in bytes. */
 export interface Savings {
@@ -14,8 +15,6 @@ export interface Savings {
 }
 
 const NONE: Savings = { photos: 0, before: 0, after: 0 }
-/** After this many milliseconds, the hook looks for the results that it has missed. */
-const READ_AGAIN_AFTER = 5000
 
 const sum = (a: Savings, b: Savings): Savings => ({
   photos: a.photos + b.photos,
@@ -28,37 +27,25 @@ const sum = (a: Savings, b: Savings): Savings => ({
  * one sums their sizes. It stores the sum, so that other devices and later visits fetch no photo.
  * They show no savings until that device has seen the job's end.
  */
-export function useSavings(keeper: Keeper, selection: Selection, progress: JobProgress | null): Savings {
+export function useSavings(keeper: Keeper, selection: Selection, progress: JobProgress): Savings {
   const [savings, setSavings] = useState(NONE)
   const [counted] = useState(() => new Set<number>())
-  const [stored, store, { isPending }] = useValue(savingsPath(selection), NONE)
+  const [stored, store, { isPending }] = useValue(`${SAVINGS}/${selection.key}`, NONE)
   const best = savings.photos > stored.photos ? savings : stored
   const device = useDeviceId(keeper)
-  const isCounting = !isPending && (selection.addedBy ?? device) === device
-  const isBehind = isCounting && progress !== null && (progress.open > 0 || best.photos < progress.done)
+  const isCounting = !isPending && selection.shared !== undefined && (selection.addedBy ?? device) === device
+  const isBehind = isCounting && (progress.open > 0 || best.photos < progress.done)
   useEffect(() => {
     if (!isBehind && savings.photos > 0) store((old) => (savings.photos > old.photos ? savings : old))
   }, [isBehind, savings, store])
-  useEffect(() => {
-    if (!isBehind) return
-    const stop = new AbortController()
-    async function read() {
-      for await (const { index, image } of converted(keeper, selection, stop.signal, { ordered: false })) {
-        if (counted.has(index)) continue
-        counted.add(index)
-        setSavings((old) => sum(old, { photos: 1, before: selection.photos[index]![1], after: image.size }))
-      }
+  // The sentence names how many photos it covers, and the thumbnails show why one is missing.
+  useReading(isBehind ? progress : null, async (signal) => {
+    for await (const { index, value } of converted(selection, signal, { ordered: false })) {
+      if (counted.has(index)) continue
+      counted.add(index)
+      setSavings((old) => sum(old, { photos: 1, before: selection.shared!.photos[index]![1], after: value.size }))
     }
-    async function follow() {
-      while (!stop.signal.aborted) {
-        // The sentence names how many photos it covers, and the thumbnails show why one is missing.
-        await read().catch((error) => stop.signal.aborted || console.debug(error))
-        await new Promise((resolve) => setTimeout(resolve, READ_AGAIN_AFTER))
-      }
-    }
-    void follow()
-    return () => stop.abort()
-  }, [keeper, selection, counted, isBehind])
+  })
   return best
 }
 

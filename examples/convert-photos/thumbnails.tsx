@@ -1,54 +1,43 @@
 // Reads a job's results only as far as the user scrolls, and keeps just a thumbnail of each.
-import { memo, useEffect, useRef, useState } from 'react'
-import type { Keeper } from 'tabkeeper'
-import { converted, type Selection } from './album.ts'
+import { memo, useRef, useState } from 'react'
+import type { JobProgress } from 'tabkeeper'
+import { fitness } from '../common/fitness.ts'
+import { useObjectUrl } from '../common/object-url.ts'
+import { converted, pathOf, type Selection } from './album.ts'
+import { useReading } from './use-reading.ts'
 
 /** The longer side of a thumbnail, in pixels. */
 const SIDE = 320
 
 interface Thumbnail {
   readonly index: number
-  readonly caption: string
-  readonly url: string | undefined
+  /** The size of the converted photo, in bytes. */
+  readonly size: number
+  readonly image: Blob | null
 }
 
-export function Thumbnails({ keeper, selection, done }: { keeper: Keeper; selection: Selection; done: number }) {
+export function Thumbnails({ selection, progress }: { selection: Selection; progress: JobProgress }) {
+  const { done } = progress
+  const [made] = useState(() => new Map<number, Thumbnail>())
   const [shown, setShown] = useState<readonly Thumbnail[]>([])
-  const [problem, setProblem] = useState('')
   const more = useRef<HTMLParagraphElement>(null)
 
-  useEffect(() => {
-    const stop = new AbortController()
-    const { signal } = stop
+  const problem = useReading(progress, async (signal) => {
     const placeholder = more.current!
-    const made = new Map<number, Thumbnail>()
-    async function read() {
+    await untilVisible(placeholder, signal)
+    for await (const { index, value } of converted(selection, signal)) {
+      if (made.has(index)) continue
       await untilVisible(placeholder, signal)
-      for await (const { index, path, image } of converted(keeper, selection, signal)) {
-        if (made.has(index)) continue
-        await untilVisible(placeholder, signal)
-        // A volunteer's result may not be an image. It then has only its caption.
-        const url = await shrink(image).catch(() => undefined)
-        made.set(index, { index, url, caption: `${path.split('/').at(-1)}, ${Math.ceil(image.size / 1000)} kB` })
-        setShown([...made.values()].sort((a, b) => a.index - b.index))
-        setProblem('')
-      }
+      // A volunteer's result may not be an image. It then has only its caption.
+      made.set(index, { index, size: value.size, image: await shrink(value).catch(() => null) })
+      setShown([...made.values()].sort((a, b) => a.index - b.index))
     }
-    // A job that has ended gets more results if it is retried or resumed.
-    async function follow() {
-      while (!signal.aborted) {
-        await read().catch(({ message }) => signal.aborted || setProblem(message))
-        await new Promise((resolve) => setTimeout(resolve, 1000))
-      }
-    }
-    void follow()
-    return () => stop.abort()
-  }, [keeper, selection])
+  })
 
   return (
     <div className="thumbnails">
       {shown.map((thumbnail) => (
-        <Figure key={thumbnail.index} {...thumbnail} />
+        <Figure key={thumbnail.index} path={pathOf(selection, thumbnail.index)} {...thumbnail} />
       ))}
       <p ref={more} className="hint" hidden={shown.length >= done}>
         {problem || `${done - shown.length} more…`}
@@ -57,10 +46,10 @@ export function Thumbnails({ keeper, selection, done }: { keeper: Keeper; select
   )
 }
 
-const Figure = memo(({ url, caption }: Thumbnail) => (
+const Figure = memo(({ image, path, size }: Thumbnail & { path: string }) => (
   <figure>
-    <img src={url} alt="" />
-    <figcaption>{caption}</figcaption>
+    <img src={useObjectUrl(image)} alt="" />
+    <figcaption>{`${path.split('/').at(-1)}, ${Math.ceil(size / 1000)} kB`}</figcaption>
   </figure>
 ))
 
@@ -79,8 +68,9 @@ async function untilVisible(element: Element, signal: AbortSignal): Promise<void
   signal.throwIfAborted()
 }
 
-/** Returns a small copy of the image as a data URL. */
-async function shrink(image: Blob): Promise<string> {
+/** Returns a small copy of the image, or the image itself if this browser would scramble a copy. */
+async function shrink(image: Blob): Promise<Blob> {
+  if (!(await fitness).isFit) return image
   const bitmap = await createImageBitmap(image)
   const scale = Math.min(1, SIDE / Math.max(bitmap.width, bitmap.height))
   const canvas = document.createElement('canvas')
@@ -93,5 +83,6 @@ async function shrink(image: Blob): Promise<string> {
   context.imageSmoothingQuality = 'high'
   context.drawImage(bitmap, 0, 0, canvas.width, canvas.height)
   bitmap.close()
-  return canvas.toDataURL('image/jpeg', 0.8)
+  // `toBlob` would wait until the page is idle, which it rarely is during a job.
+  return (await fetch(canvas.toDataURL('image/jpeg', 0.8))).blob()
 }

@@ -3,7 +3,7 @@
 import { showTool } from '../common/frame.tsx'
 import type { Tool } from '../common/tool.ts'
 import { QUEUE } from './documents.ts'
-import { searchablePdf } from './output.ts'
+import { pdfOfPhotos } from './output.ts'
 import { isPage } from './page.ts'
 import { Reader } from './reader.tsx'
 
@@ -16,7 +16,7 @@ const ocr: Tool = {
   // Each slot has its own copy of both engines, so a slot for every core could exhaust a phone.
   slots: Math.min(4, navigator.hardwareConcurrency),
   // One page that cannot be embedded would block the download of its whole document.
-  check: ({ result }) => isPage(result) && searchablePdf([result]).then(() => true),
+  check: ({ result }) => isPage(result) && pdfOfPhotos([result]).then(() => true),
   words: {
     files: 'documents',
     item: 'page',

@@ -1,5 +1,5 @@
 // Opens a PDF with pdf.js, in a page or in a Web Worker, from the application's own files.
-import { getDocument, OPS, PDFDataRangeTransport, type PDFPageProxy, PDFWorker } from 'pdfjs-dist/legacy/build/pdf.mjs'
+import { getDocument, PDFDataRangeTransport, type PDFPageProxy, PDFWorker } from 'pdfjs-dist/legacy/build/pdf.mjs'
 import workerUrl from 'pdfjs-dist/legacy/build/pdf.worker.min.mjs?url'
 import jbig2Url from 'pdfjs-dist/wasm/jbig2.wasm?url'
 import openjpegUrl from 'pdfjs-dist/wasm/openjpeg.wasm?url'
@@ -15,10 +15,28 @@ const FONT_URLS = import.meta.glob<string>('./*.{pfb,ttf}', {
   exhaustive: true,
 })
 
+/** Without these character maps, pdf.js finds no text in many Chinese, Japanese and Korean fonts. */
+const CMAP_URLS = import.meta.glob<string>('./*.bcmap', {
+  base: '../../node_modules/pdfjs-dist/cmaps',
+  query: '?url&no-inline',
+  import: 'default',
+  eager: true,
+  exhaustive: true,
+})
+
+interface Rendered {
+  readonly picture: Picture
+  /** True if the picture lacks an image that could not be decoded. */
+  readonly isDamaged: boolean
+}
+
+/** The first page has the number 1. */
 export interface Pdf {
   readonly pages: number
-  /** Resolves with null if the page is damaged or has no content. The first page has the number 1. */
-  render(number: number): Promise<Picture | null>
+  /** Resolves with the page's own text, which is empty for a scan. */
+  text(number: number): Promise<string>
+  /** Resolves with null if the file lacks the page. */
+  render(number: number): Promise<Rendered | null>
   close(): void
 }
 
@@ -49,8 +67,8 @@ async function loadDataFactory() {
   const decoders: Record<string, Uint8Array> = { 'jbig2.wasm': jbig2, 'openjpeg.wasm': openjpeg }
   return class {
     async fetch({ filename }: { filename: string }): Promise<Uint8Array> {
-      const font = FONT_URLS[`./${filename}`]
-      return decoders[filename] ?? (font ? download(font) : Promise.reject(new Error(`${filename} is not included`)))
+      const url = FONT_URLS[`./${filename}`] ?? CMAP_URLS[`./${filename}`]
+      return decoders[filename] ?? (url ? download(url) : Promise.reject(new Error(`${filename} is not included`)))
     }
   }
 }
@@ -87,22 +105,17 @@ class FileRanges extends PDFDataRangeTransport {
   }
 }
 
-function isWhite(canvas: OffscreenCanvas): boolean {
-  const context = canvas.getContext('2d')!
-  for (let y = 0; y < canvas.height; y++)
-    if (context.getImageData(0, y, canvas.width, 1).data.some((value) => value < 255)) return false
-  return true
+async function textOf(page: PDFPageProxy): Promise<string> {
+  let text = ''
+  function write({ items }: { items: readonly { str: string; hasEOL: boolean }[] }) {
+    for (const { str, hasEOL } of items) text += hasEOL ? `${str}\n` : str
+  }
+  // `getTextContent` iterates over this stream, which Safari cannot do.
+  await page.streamTextContent().pipeTo(new WritableStream({ write }))
+  return text.trim() === '' ? '' : `${text.trimEnd()}\n`
 }
 
-async function hasImage(page: PDFPageProxy): Promise<boolean> {
-  const { fnArray } = await page.getOperatorList({ intent: 'print' })
-  page.cleanup()
-  return [OPS.paintImageXObject, OPS.paintInlineImageXObject, OPS.paintImageMaskXObject].some((op) =>
-    fnArray.includes(op),
-  )
-}
-
-async function render(page: PDFPageProxy): Promise<Picture | null> {
+async function render(page: PDFPageProxy): Promise<Rendered> {
   const { width, height } = page.getViewport({ scale: 1 })
   let isDamaged = false
   const picture = await pictureOf(width, height, DPI / 72, async (canvas) => {
@@ -115,10 +128,8 @@ async function render(page: PDFPageProxy): Promise<Picture | null> {
       proceed()
     }
     await task.promise
-    // pdf.js skips other damage with only a warning. A scan of a blank sheet still has its image.
-    isDamaged ||= isWhite(canvas) && !(await hasImage(page))
   })
-  return isDamaged ? null : picture
+  return { picture, isDamaged }
 }
 
 /** Rejects with pdf.js's `PasswordException` or `InvalidPDFException` if the file is the cause. */
@@ -144,6 +155,7 @@ export async function openPdf(file: Blob): Promise<Pdf> {
     const pdf = await range.guard(loading.promise)
     return {
       pages: pdf.numPages,
+      text: (number) => range.guard(pdf.getPage(number).then(textOf, () => '')),
       render: (number) => range.guard(pdf.getPage(number).then(render, () => null)),
       close,
     }

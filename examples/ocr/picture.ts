@@ -1,4 +1,4 @@
-// Draws a page at the resolution at which it is read and stored.
+// Draws a page at the resolution at which it is read, or as a preview.
 import { decode } from '../common/images.ts'
 import type { Picture } from './page.ts'
 
@@ -7,6 +7,8 @@ export const DPI = 300
 const PIXELS_MAX = 9_000_000
 /** A photo's longer side gets that of A4, in points. */
 const PHOTO_SIDE = 842
+/** A preview's longer side, in pixels. */
+const PREVIEW_SIDE = 640
 
 type Draw = (canvas: OffscreenCanvas) => unknown
 
@@ -22,12 +24,20 @@ export async function pictureOf(width: number, height: number, scale: number, dr
 export async function pictureOfPhoto(photo: File): Promise<Picture> {
   const image = await decode(photo)
   const scale = Math.max(image.width, image.height) / PHOTO_SIDE
-  return pictureOf(image.width / scale, image.height / scale, scale, (canvas) => {
-    const context = canvas.getContext('2d', { willReadFrequently: true })!
-    context.fillStyle = 'white'
-    context.fillRect(0, 0, canvas.width, canvas.height)
-    context.imageSmoothingQuality = 'high'
-    context.drawImage(image, 0, 0, canvas.width, canvas.height)
-    image.close()
-  })
+  return pictureOf(image.width / scale, image.height / scale, scale, (canvas) => fill(canvas, image))
+}
+
+export async function previewOf({ jpeg, width, height }: Picture): Promise<Picture> {
+  const image = await createImageBitmap(jpeg)
+  return pictureOf(width, height, PREVIEW_SIDE / Math.max(width, height), (canvas) => fill(canvas, image))
+}
+
+/** Draws the image over the whole canvas, and closes it. */
+function fill(canvas: OffscreenCanvas, image: ImageBitmap): void {
+  const context = canvas.getContext('2d', { willReadFrequently: true })!
+  context.fillStyle = 'white'
+  context.fillRect(0, 0, canvas.width, canvas.height)
+  context.imageSmoothingQuality = 'high'
+  context.drawImage(image, 0, 0, canvas.width, canvas.height)
+  image.close()
 }

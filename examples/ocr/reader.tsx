@@ -1,29 +1,33 @@
 // The page of a member: it reads pages, and shows the same documents as the user's other devices.
-import { useCallback, useState } from 'react'
-import type { JobProgress, Keeper } from 'tabkeeper'
+import { useState } from 'react'
+import type { Keeper } from 'tabkeeper'
 import { Devices, useDevices } from '../common/devices.tsx'
+import { useFitness } from '../common/fitness.ts'
+import { keyOf } from '../common/loaded.ts'
 import { type Chosen, Picker } from '../common/picker.tsx'
 import { Progress } from '../common/progress.tsx'
 import { totalsOf } from '../common/status.ts'
+import sampleUrl from '../samples/scan.pdf?url&no-inline'
 import { addDocument, useDocuments, useLoading } from './documents.ts'
-import { type OnProgress, ScanView } from './scan-view.tsx'
+import { ScanView } from './scan-view.tsx'
 import { addFiles } from './sources.ts'
 
+const SAMPLE = { 'Sample scan.pdf': sampleUrl }
+
 export function Reader({ keeper }: { keeper: Keeper }) {
-  const [isWorking, setWorking] = useState(true)
-  const { scans, isPending, error } = useDocuments(isWorking)
+  const [isSwitchedOn, setSwitchedOn] = useState(true)
+  const isWorking = useFitness().isFit && isSwitchedOn
+  const { documents, isPending, error } = useDocuments(isWorking)
   const devices = useDevices(keeper, isWorking && error === null)
   const hasOthers = devices.some(({ isOwn }) => !isOwn)
 
-  const [jobs, setJobs] = useState<Record<string, JobProgress | null>>({})
-  const onProgress = useCallback<OnProgress>((id, progress) => setJobs((all) => ({ ...all, [id]: progress })), [])
   const totals = totalsOf(
-    scans.flatMap(({ id }) => jobs[id] ?? []),
-    scans.reduce((sum, { id, pages }) => sum + (id in jobs ? pages : 0), 0),
+    documents.map(({ progress }) => progress),
+    documents.reduce((sum, { scan }) => sum + scan.pages, 0),
   )
 
   const [adding, setAdding] = useState(0)
-  const isAdding = adding > 0 || scans.some(({ id }) => !(id in jobs))
+  const isAdding = adding > 0
   async function add(chosen: readonly Chosen[]) {
     setAdding((n) => n + 1)
     const problems = await addFiles(chosen, (source) => addDocument(keeper, source))
@@ -37,16 +41,28 @@ export function Reader({ keeper }: { keeper: Keeper }) {
     <div className="columns">
       <div className="stack">
         <section className="card" aria-label="Read">
-          <Picker legend="Drop PDFs or photos of pages here" label="Choose files" accept=".pdf,image/*" add={add} />
-          <p className="hint">{adding > 0 && 'Storing your files…'}</p>
+          <Picker
+            legend="Drop PDFs or photos of pages here"
+            label="Choose files"
+            accept=".pdf,image/*"
+            sample={SAMPLE}
+            add={add}
+          />
+          <p className="hint">{isAdding && 'Storing your files…'}</p>
           {totals.total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers }} />}
           {totals.open > 0 && <Loading />}
           <p role="alert">{error?.message}</p>
         </section>
-        <Devices keeper={keeper} devices={devices} totals={totals} isWorking={isWorking} setWorking={setWorking} />
+        <Devices
+          keeper={keeper}
+          devices={devices}
+          totals={totals}
+          isWorking={isSwitchedOn}
+          setWorking={setSwitchedOn}
+        />
       </div>
       <div className="stack">
-        {scans.length === 0 && (
+        {documents.length === 0 && (
           <section className="card">
             <h2>Documents</h2>
             <p className="hint">
@@ -55,8 +71,8 @@ export function Reader({ keeper }: { keeper: Keeper }) {
             </p>
           </section>
         )}
-        {scans.map((scan) => (
-          <ScanView key={scan.id} keeper={keeper} scan={scan} isNewest={scan === scans[0]} onProgress={onProgress} />
+        {documents.map((stored, at) => (
+          <ScanView key={keyOf(stored)} keeper={keeper} stored={stored} isNewest={at === 0} />
         ))}
       </div>
     </div>

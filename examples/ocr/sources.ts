@@ -1,22 +1,14 @@
 // Turns chosen files into documents: one for each PDF, and one for all photos together.
 import { formatOf } from '../common/images.ts'
 import type { Chosen } from '../common/picker.tsx'
-
-/** What all devices know about a document. */
-export interface Scan {
-  /** A hash of the files, so that choosing them again continues the same job. */
-  readonly id: string
-  readonly name: string
-  readonly addedAt: number
-  readonly pages: number
-  /** The file name of each page, unless the document is a PDF. */
-  readonly photos: readonly string[]
-}
+import type { Original, Scan } from './page.ts'
 
 export interface Source {
+  /** A hash of the files, so that choosing them again continues the same job. */
+  readonly id: string
   readonly scan: Scan
   readonly pages: readonly (number | File)[]
-  readonly pdf: File | null
+  readonly original: Original
 }
 
 async function hashOf(files: readonly File[]): Promise<string> {
@@ -42,14 +34,14 @@ async function countPages(file: File): Promise<number> {
 async function pdfSource(pdf: File): Promise<Source> {
   if (!(await pdf.slice(0, 1024).text()).includes('%PDF-')) throw new Error('is neither a PDF file nor a photo')
   const pages = Array.from({ length: await countPages(pdf) }, (_, at) => at + 1)
-  const scan = { id: await hashOf([pdf]), name: pdf.name, addedAt: Date.now(), pages: pages.length, photos: [] }
-  return { scan, pages, pdf }
+  const scan = { name: pdf.name, pages: pages.length, isPdf: true }
+  return { id: await hashOf([pdf]), scan, pages, original: { pdf, photos: [] } }
 }
 
 async function photoSource(pages: readonly File[]): Promise<Source> {
   const photos = pages.map(({ name }) => name)
-  const scan = { id: await hashOf(pages), name: photos[0]!, addedAt: Date.now(), pages: pages.length, photos }
-  return { scan, pages, pdf: null }
+  const scan = { name: photos[0]!, pages: pages.length, isPdf: false }
+  return { id: await hashOf(pages), scan, pages, original: { pdf: null, photos } }
 }
 
 /** Passes each document to `add`. Resolves with a line for each file that could not be added. */

@@ -35,6 +35,6 @@ export async function loadTesseract(onProgress: (bytes: number) => void): Promis
 
   return async (picture) => {
     const { data } = await engine.recognize(picture.jpeg, { pdfTextOnly: true }, { text: true, pdf: true })
-    return { ...picture, text: data.text, layer: new Blob([new Uint8Array(data.pdf!)]) }
+    return { ...picture, text: data.text, confidence: data.confidence, layer: new Blob([new Uint8Array(data.pdf!)]) }
   }
 }

@@ -3,6 +3,7 @@ import { NonRetryable, serveTasks } from 'tabkeeper'
 import type { Tasks } from './documents.ts'
 import { openPdf } from './pdf.ts'
 import { pictureOfPhoto } from './picture.ts'
+import { readPage } from './read-page.ts'
 import { loadTesseract, type Recognize } from './tesseract.ts'
 
 /** A setup lasts for one job, so this variable keeps the model for the next document. */
@@ -16,8 +17,8 @@ serveTasks<Tasks>({
     if (typeof page !== 'number') return recognize(await pictureOfPhoto(page))
     const open = () => openPdf(shared.pdf!)
     const pdf = await setup(open, ({ close }) => close(), { key: 'pdf' })
-    const picture = await pdf.render(page)
-    if (picture === null) throw new NonRetryable('is damaged or empty in the PDF file')
-    return recognize(picture)
+    const read = await readPage(pdf, page, recognize, shared)
+    if (read === null) throw new NonRetryable('is damaged in the PDF file')
+    return read
   },
 })

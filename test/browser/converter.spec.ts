@@ -6,6 +6,7 @@ import { checkAppearance } from './appearance.ts'
 import { test } from './applications.ts'
 import { downloadStreamed, downloadWhole, linkFrom, press } from './converter.ts'
 import { expect, type Page } from './fixtures.ts'
+import { openGroupOf07, scrambleCanvases } from './tool-devices.ts'
 
 /** Drops a folder as the operating system does. */
 async function drop(page: Page, folder: string): Promise<void> {
@@ -145,4 +146,77 @@ test('the photo converter resumes interrupted adding, and cancels a download @sl
   await press(page, 'Cancel download')
   await expect(page.getByRole('button', { name: 'Download all' })).toBeEnabled()
   await expect(page.getByRole('alert')).toHaveCount(0)
+})
+
+test('the photo converter leaves its sample to others while the browser scrambles canvases', async ({
+  applications,
+  browsers,
+}, info) => {
+  const [laptop, volunteer] = (await browsers(2)) as [Page, Page]
+  for (const page of [laptop, volunteer]) await scrambleCanvases(page, 'arrays')
+  await laptop.goto(`${applications}/examples/convert-photos/`)
+  await press(laptop, 'Try a sample')
+  await volunteer.goto(await linkFrom(laptop, 'Add a volunteer', /volunteer#/))
+  for (const page of [laptop, volunteer]) await expect(page.getByText('scrambled a test picture')).toBeVisible()
+  await expect(laptop.getByRole('status')).toContainText('0 of 4 photos converted.')
+
+  await volunteer.context().unrouteAll({ behavior: 'wait' })
+  await volunteer.reload()
+  await expect(volunteer.getByRole('status')).toContainText('You have converted 4 photos')
+  await laptop.evaluate(() => scrollTo(0, 0))
+  await expect(laptop.locator('figcaption')).toContainText(['Dawn', 'Forest', 'Glacier', 'Sunset'])
+  // A smaller copy would have to pass through a canvas.
+  await expect(laptop.locator('#results img').first()).toHaveJSProperty('naturalWidth', 1280)
+  await checkAppearance(laptop, info)
+})
+
+test('the photo converter shows, retries, extends and clears an album of 0.7', async ({ applications, tabs }) => {
+  const [page] = (await tabs(1)) as [Page]
+  const address = `${applications}/examples/convert-photos/`
+  const first = await photo('a.jpg')
+  const keeper = await openGroupOf07(page, address, 'photos')
+  await keeper.evaluate(
+    async (keeper, { jpeg, webp }) => {
+      const files = ['a.jpg', 'b.jpg'].map((name) => new File([new Uint8Array(jpeg)], name))
+      const settings = { side: null, quality: 75 }
+      const queue = keeper.queue('photos')
+      const job = await queue.map('convert', files, { id: 'old-2', shared: settings })
+      for (const selection of [
+        { id: 'old-2', addedAt: 1, settings, photos: files.map(({ name, size }) => [name, size]), skipped: [] },
+        { id: 'old-0', addedAt: 2, settings, photos: [], skipped: [['notes.txt', 5]] },
+      ])
+        await keeper.create(`/album/${selection.id}`, JSON.stringify(selection), { parents: true })
+      await queue.worker({
+        convert({ name }: File) {
+          if (name === 'b.jpg') throw new Error('out of memory')
+          return new Blob([new Uint8Array(webp)], { type: 'image/webp' })
+        },
+      })
+      for await (const { open } of job.events()) if (open === 0) break
+    },
+    { jpeg: [...first.buffer], webp: [...(await sharp(first.buffer).webp().toBuffer())] },
+  )
+  await page.goto(address)
+  await expect(page.locator('details')).toContainText(['notes.txt', 'b.jpg: out of memory'])
+  await expect(page.locator('figcaption')).toContainText(['a.jpg'])
+  await expect(page.locator('#savings')).toContainText('in 1 photo')
+  await press(page, 'Retry failures')
+  await expect(page.locator('figcaption')).toContainText(['a.jpg', 'b.jpg'])
+
+  const warnings: string[] = []
+  page.on('console', (message) => message.text().includes('another shared value') && warnings.push(message.text()))
+  // So many names are stored as a file.
+  const others = Array.from({ length: 200 }, (_, n) => ({
+    name: `${n}`.padEnd(200, 'x'),
+    mimeType: 'text/plain',
+    buffer: Buffer.from('text'),
+  }))
+  await page.getByLabel('Choose photos').setInputFiles([first, await photo('b.jpg'), await photo('c.jpg'), ...others])
+  await expect(page.locator('#savings')).toContainText('in 3 photos')
+  await expect(page.locator('summary')).toHaveText(/^201 files skipped/)
+  expect([...(await downloadWhole(page)).keys()]).toEqual(['a.webp', 'b.webp', 'c.webp'])
+  expect(warnings).toEqual([])
+  page.once('dialog', (dialog) => void dialog.accept())
+  await press(page, 'Clear')
+  await expect(page.getByText('Your converted photos appear here')).toBeVisible()
 })

@@ -1,12 +1,38 @@
 // Operates the OCR example as a user does, with the real pdf.js and tesseract.js.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
+import {
+  beginText,
+  degrees,
+  endText,
+  moveText,
+  PDFDocument,
+  PDFHexString,
+  PDFString,
+  setFontAndSize,
+  showText,
+} from 'pdf-lib'
 import sharp from 'sharp'
-import { drawPages, lockedPdf, plainTexts, scanOf, typedPdf, withoutObjectOf } from '../fixtures/scans.ts'
+import {
+  addScannedPage,
+  drawPages,
+  lockedPdf,
+  pixelsOf,
+  placesOf,
+  plainTexts,
+  poppler,
+  printed,
+  protectedCopy,
+  recognize,
+  scanOf,
+  typedPdf,
+  withoutObjectOf,
+} from '../fixtures/scans.ts'
 import { checkAppearance } from './appearance.ts'
 import { test } from './applications.ts'
 import { linkFrom, press } from './converter.ts'
 import { expect, type Page } from './fixtures.ts'
+import { openGroupOf07, scrambleCanvases } from './tool-devices.ts'
 
 const MODEL = /\/assets\/eng\.traineddata/
 
@@ -74,15 +100,13 @@ for (const { count, lines, tag } of [
         await expect(page.getByRole('status')).toContainText(ended, { timeout: 180_000 })
         await expect(textsOf(page)).toHaveCount(count - 1)
         expect((await textsOf(page).allTextContents()).map(linesOf)).toEqual(plain.toSpliced(damaged, 1).map(linesOf))
-        await expect(page.locator('.failures li')).toHaveText([
-          `Page ${damaged + 1}: is damaged or empty in the PDF file`,
-        ])
+        await expect(page.locator('.failures li')).toHaveText([`Page ${damaged + 1}: is damaged in the PDF file`])
       }
       await expect(devices).toContainText([/ready [1-9]/, /ready [1-9]/])
       const whole = plain.with(damaged, `[Page ${damaged + 1} could not be read.]\n`)
       const saved = readFileSync(await download(laptop, 'Download text'), 'utf8')
       expect(saved.split('\f').map(linesOf)).toEqual(whole.map(linesOf))
-      expect(await searchableWords(phone)).toEqual(whole.map(wordsOf))
+      expect(await searchableWords(phone)).toEqual(plain.with(damaged, '').map(wordsOf))
       for (const contacted of origins) expect([...contacted]).toEqual([new URL(ocrTool).origin])
       await checkAppearance(laptop, info)
     },
@@ -122,24 +146,26 @@ test('the OCR tool names the cause if it cannot open a file, and reads photos as
   for (const _ of [1, 2]) await input.setInputFiles(typed)
   await expect(textsOf(page)).toHaveText(['The font of this letter is not embedded'])
   await expect(page.getByRole('status')).toContainText(/1 of 1 pages read.*so you can reload/)
+  const darkest = async () => (await sharp(await page.locator('.pages img').screenshot()).stats()).channels[0]?.min
+  await expect.poll(darkest, 'the preview shows the letters').toBeLessThan(200)
   expect(loads, 'one model serves both documents').toBe(1)
 })
 
-test('the OCR tool tells a lost picture from a blank sheet, and opens older documents on request', async ({
+test('the OCR tool tells a damaged picture from a blank sheet, and opens older documents on request', async ({
   ocrTool,
   tabs,
 }) => {
   const [page] = (await tabs(1)) as [Page]
-  const [first, lost] = (await drawPages(page, 2, 2)) as [Buffer, Buffer]
+  const [first, damaged, lost] = (await drawPages(page, 3, 2)) as [Buffer, Buffer, Buffer]
   const a4 = await sharp(first).extend({ right: 1080, bottom: 3108, background: '#f6f3ec' }).jpeg().toBuffer()
   const blank = await sharp(lost).linear(0, 255).jpeg().toBuffer()
   await prepare(page)
   await page.goto(ocrTool)
   const input = page.getByLabel('Choose files')
-  await input.setInputFiles(pdf('old.pdf', withoutObjectOf(await scanOf([a4, lost, blank]), lost)))
-  await expect(page.getByRole('status')).toContainText('2 of 3 pages read, 1 failed.')
-  await expect(page.locator('.failures li')).toHaveText(['Page 2: is damaged or empty in the PDF file'])
-  await expect(page.locator('.pages li')).toContainText(['sheet 1 of', 'No text was found'])
+  await input.setInputFiles(pdf('old.pdf', withoutObjectOf(await scanOf([a4, damaged, blank, lost], 1), lost)))
+  await expect(page.getByRole('status')).toContainText('3 of 4 pages read, 1 failed.')
+  await expect(page.locator('.failures li')).toHaveText(['Page 2: is damaged in the PDF file'])
+  await expect(page.locator('.pages li')).toContainText(['sheet 1 of', 'No text was found', 'No text was found'])
 
   const path = await download(page, 'Download searchable PDF')
   expect(execFileSync('pdfimages', ['-list', path], { encoding: 'utf8' })).toMatch(/ 2480 +3508 .*\n.* 1400 +400 /)
@@ -147,22 +173,136 @@ test('the OCR tool tells a lost picture from a blank sheet, and opens older docu
   const corner = ['-l', '1', '-r', '300', '-x', '90', '-y', '120', '-W', '110', '-H', '70']
   expect(execFileSync('pdftotext', [...corner, path, '-'], { encoding: 'utf8' })).toMatch(/^This?\b/)
 
-  // A retry keeps the other pages, and the lost picture fails again.
+  // A retry keeps the other pages, and the damaged picture fails again.
   await page.getByLabel('Read on this device').uncheck()
   await press(page, 'Retry missing pages')
   await expect(page.locator('.failures li')).toHaveCount(0)
   await page.getByLabel('Read on this device').check()
   await expect(page.locator('.failures li')).toHaveText([/^Page 2: is damaged/])
-  await expect(page.locator('.pages li')).toHaveCount(2)
+  await expect(page.locator('.pages li')).toHaveCount(3)
 
   // The new document can only be read after the reload.
   await page.getByLabel('Read on this device').uncheck()
-  await input.setInputFiles(pdf('new.pdf', await scanOf([lost])))
-  await expect(page.getByRole('status')).toContainText(/2 of 4 .* so you can reload/)
+  await input.setInputFiles(pdf('new.pdf', await scanOf([damaged])))
+  await expect(page.getByRole('status')).toContainText(/3 of 5 .* so you can reload/)
   await page.reload()
   await expect(textsOf(page)).toHaveText([/sheet 2 of/])
   await press(page, 'Open')
   await expect(textsOf(page)).toHaveText([/sheet 2 of/, /sheet 1 of/])
+})
+
+/** Returns a PDF with these pages: typed, empty, turned and cropped, upside down, Japanese, stamped. */
+async function mixedPdf(): Promise<Buffer> {
+  const mixed = await PDFDocument.load(await typedPdf('Größe, señal, smørbrød'))
+  mixed.addPage([200, 100])
+  const lines = 'Harbour office opens at seven\nand the market closes at noon'
+  const turned = addScannedPage(mixed, await printed(lines, [240, 120], -90))
+  turned.setRotation(degrees(90))
+  turned.setCropBox(20, 10, 90, 220)
+  // Word processors put a space beside a pasted scan.
+  turned.drawText(' ', { size: 0.1 })
+  addScannedPage(mixed, await printed(lines, [240, 120], 180))
+  const named = { Type: 'Font', BaseFont: 'HeiseiMin-W3' }
+  const glyphs = {
+    ...named,
+    Subtype: 'CIDFontType0',
+    CIDSystemInfo: { Registry: PDFString.of('Adobe'), Ordering: PDFString.of('Japan1'), Supplement: 2 },
+    FontDescriptor: { Type: 'FontDescriptor', FontName: named.BaseFont, Flags: 4 },
+  }
+  const font = mixed.context.obj({ ...named, Subtype: 'Type0', Encoding: 'UniJIS-UCS2-H', DescendantFonts: [glyphs] })
+  const japanese = mixed.addPage([200, 100])
+  const name = japanese.node.newFontDictionary('Font', mixed.context.register(font))
+  japanese.pushOperators(
+    beginText(),
+    setFontAndSize(name, 12),
+    moveText(30, 50),
+    showText(PDFHexString.of('54088a08')),
+    endText(),
+  )
+  addScannedPage(mixed, await printed(lines, [240, 120])).drawText('Copy', { x: 0.1, y: 0.1, size: 0.06 })
+  return Buffer.from(await mixed.save())
+}
+
+test('the OCR tool adds text to the original, flags a doubtful page, and gives the text of a protected PDF', async ({
+  ocrTool,
+  tabs,
+}, info) => {
+  const [page] = (await tabs(1)) as [Page]
+  const original = await mixedPdf()
+  await prepare(page)
+  await page.goto(ocrTool)
+  await page.getByLabel('Choose files').setInputFiles(pdf('mixed.pdf', original))
+  await expect(page.getByRole('status')).toContainText('6 of 6 pages read.')
+  await expect(page.locator('.pages li')).toContainText([
+    /already has text.*Größe, señal, smørbrød/,
+    'No text was found',
+    'Harbour office',
+    'low confidence',
+    /already has text.*合計/,
+    /already has text.*Harbour office/,
+  ])
+  await expect(page.getByText('Check the text of page 4.')).toBeVisible()
+  await checkAppearance(page, info)
+  const searchable = readFileSync(await download(page, 'Download searchable PDF'))
+  expect(pixelsOf(searchable)).toBe(pixelsOf(original))
+  expect(searchable.length - original.length).toBeLessThan(2 * 20_000)
+  for (const number of [1, 2, 5, 6]) expect(placesOf(searchable, number)).toEqual(placesOf(original, number))
+  expect(placesOf(searchable, 3)[0]).toEqual({ word: 'Harbour', x: expect.closeTo(30, -1), y: expect.closeTo(26, -1) })
+
+  const locked = await protectedCopy(await scanOf(await drawPages(page, 1, 2)))
+  await page.getByLabel('Choose files').setInputFiles(pdf('protected.pdf', locked))
+  await expect(textsOf(page)).toHaveText([/sheet 1 of/])
+  await press(page, 'Download searchable PDF')
+  await expect(page.getByRole('alert')).toContainText('it is protected against changes')
+  expect(readFileSync(await download(page, 'Download text'), 'utf8')).toContain('sheet 1 of')
+})
+
+test('the OCR tool reads its sample, but not while the browser scrambles canvases @slow', async ({ ocrTool, tabs }) => {
+  const [page] = (await tabs(1)) as [Page]
+  await prepare(page)
+  await scrambleCanvases(page, 'files')
+  await page.goto(ocrTool)
+  await press(page, 'Try a sample')
+  await expect(page.getByRole('alert')).toContainText('scrambled a test picture')
+  await expect(page.getByRole('status')).toContainText(/0 of 3 pages read.*so you can reload/)
+  await expect(page.getByRole('list', { name: 'Devices' })).toContainText('paused')
+  await page.context().unrouteAll({ behavior: 'wait' })
+  await page.reload()
+  await expect(textsOf(page)).toContainText(['Three keepers', 'The lamp never went out', 'the same story again'])
+  await expect(page.getByText('low confidence')).toHaveCount(0)
+})
+
+test('the OCR tool shows, finishes and deletes a document of 0.7', async ({ ocrTool, tabs }) => {
+  const [page] = (await tabs(1)) as [Page]
+  const typed = await typedPdf('Größe, señal, smørbrød')
+  const original = await PDFDocument.load(typed)
+  addScannedPage(original, await printed('The office opens at seven', [240, 120]))
+  const jpeg = poppler('pdftoppm', typed, '-jpeg', '-r', '300')
+  const [{ text = '', layer = [] } = {}] = await recognize([jpeg])
+  await prepare(page)
+  const keeper = await openGroupOf07(page, ocrTool, 'ocr')
+  await keeper.evaluate(
+    async (keeper, { bytes, jpeg, text, layer }) => {
+      const file = (content: number[], type: string) => new File([new Uint8Array(content)], 'old.pdf', { type })
+      const queue = keeper.queue('ocr')
+      const job = await queue.map('read', [1, 2], { id: 'old', batches: false, shared: { pdf: file(bytes, '') } })
+      const scan = { id: 'old', name: 'old.pdf', addedAt: Date.now(), pages: 2, photos: [] }
+      await keeper.create('/documents/old', JSON.stringify(scan), { parents: true })
+      const first = { text, layer: file(layer, ''), jpeg: file(jpeg, 'image/jpeg'), width: 300, height: 80 }
+      await queue.worker({ read: (number) => (number === 1 ? first : new Promise(() => {})) }, { slots: 2 })
+      await job.added
+      await job.results().next()
+    },
+    { bytes: [...(await original.save())], jpeg: [...jpeg], text, layer },
+  )
+  await page.goto(ocrTool)
+  await expect(page.getByRole('heading', { name: 'old.pdf' })).toBeVisible()
+  expect(await searchableWords(page)).toEqual(['Größe, señal, smørbrød', 'The office opens at seven'])
+  // An open tab of 0.7 needs the whole picture.
+  await expect(page.locator('.pages img').last()).toHaveJSProperty('naturalWidth', 1000)
+  page.once('dialog', (dialog) => void dialog.accept())
+  await press(page, 'Delete')
+  await expect(page.getByRole('article')).toHaveCount(0)
 })
 
 test('the OCR tool reports a model that does not load, and a volunteer reads instead @slow', async ({
