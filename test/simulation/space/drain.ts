@@ -12,6 +12,7 @@ import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.t
 import type { TaskQueueContext } from '../../../src/tasks/extras.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
+import { MemoryFiles } from '../../../src/testing/memory-files.ts'
 import { during } from '../../unit/replica/virtual-time.ts'
 import { Random } from '../random.ts'
 import { FullBrowser, type SpaceReport } from './browser.ts'
@@ -70,6 +71,7 @@ export class DrainRun {
   readonly #scene: DrainScene
   readonly #random: Random
   readonly #browser: FullBrowser
+  readonly #files = new MemoryFiles()
 
   constructor(seed: number, scene: DrainScene = drainScene(seed)) {
     this.#scene = scene
@@ -150,7 +152,8 @@ export class DrainRun {
     for (let before = -1; sent.size < added; ) {
       if (sent.size === before) throw new Error(`only ${sent.size} of ${added} tasks have run`)
       before = sent.size
-      await time.until(() => sent.size > before, 90_000 + outage).catch(() => undefined)
+      // Under a rate, held tasks resume late.
+      await time.until(() => sent.size > before, 90_000 + outage * (limits?.rate ? 2 : 1)).catch(() => undefined)
     }
     await during(time, queue.drained())
     // Without any room, the dispatcher's writes are refused, and so are results.
@@ -195,6 +198,8 @@ export class DrainRun {
       wallTime: time.platform().wall,
       random: (into) => into.set(into.map(() => this.#random.int(0, 255))),
       extras: LOADED_EXTRAS,
+      // A job has batches only where files can be stored.
+      ...(this.#scene.items ? { files: this.#files } : {}),
     }
   }
 
