@@ -37,7 +37,7 @@ export async function addGuests(
       new GuestRunner(pipeOver(near), {
         ...{ executor: new PageExecutor({ work: handlerOn(device) }, clock), slots: 1 },
         ...{ clock, nextTurn: (act) => void device.after(0, act) },
-        ...{ welcomed: () => undefined, ran: () => undefined },
+        ...{ welcomed: () => undefined },
       })
     }
   }

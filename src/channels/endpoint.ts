@@ -108,7 +108,7 @@ export class Endpoint {
   }
 
   #end(own: LocalStream): void {
-    this.#sender.toAll(own, 'end')
+    this.#sender.broadcastNext(own, 'end')
     this.#own.delete(own.id)
     this.#ended.push({ stream: { id: own.id, channel: own.channel, ended: true }, at: this.time.now })
     this.#announce()

@@ -45,7 +45,7 @@ export class Sender {
     if (late >= 0 && own.nextShared !== null) own.late += (Math.min(late, LATE_MAX) - own.late) / 8
     own.nextShared = content
     if (late < 0) this.#time.due(at)
-    else this.#show(own, content)
+    else this.#broadcastShared(own, content)
   }
 
   /**
@@ -59,12 +59,12 @@ export class Sender {
   }
 
   /** Broadcasts a shared value now, as its next version. */
-  #show(own: LocalStream, content: Uint8Array): void {
+  #broadcastShared(own: LocalStream, content: Uint8Array): void {
     own.nextShared = null
     own.sharedAt = this.#time.now
     own.shared = { version: (own.shared.version + 1) >>> 0, content }
     this.#wasSent(own)
-    this.#toAll(own, { kind: 'share', number: own.shared.version, part: 'whole', content })
+    this.#broadcast(own, { kind: 'share', number: own.shared.version, part: 'whole', content })
   }
 
   /** Sends as much of the outbox as the link accepts. Returns the number of bytes sent. */
@@ -72,14 +72,14 @@ export class Sender {
     let total = 0
     // A pending shared value is sent first, so that the next message does not overtake it.
     const isTime = own.outbox.length > 0 || this.#shareAt(own) <= this.#time.now
-    if (own.nextShared !== null && isTime) this.#show(own, own.nextShared)
+    if (own.nextShared !== null && isTime) this.#broadcastShared(own, own.nextShared)
     for (let next = own.outbox[0]; next !== undefined && this.#maySend(next.to); next = own.outbox[0]) {
       const { to, content, sent } = next
       const end = Math.min(sent + PART_BYTES, content.length)
       const isLast = end === content.length
       const part: Part = sent === 0 ? (isLast ? 'whole' : 'first') : isLast ? 'last' : 'middle'
       const bytes = content.subarray(sent, end)
-      if (to === null) this.toAll(own, 'post', bytes, part)
+      if (to === null) this.broadcastNext(own, 'post', bytes, part)
       else {
         to.sent = { number: (to.sent.number + 1) >>> 0, bytes: (to.sent.bytes + bytes.length) >>> 0 }
         this.toOne(own, to, { kind: 'post', number: to.sent.number, content: bytes, part })
@@ -106,7 +106,7 @@ export class Sender {
    */
   check(own: LocalStream): void {
     own.checkAt = Number.POSITIVE_INFINITY
-    this.#toAll(own, { kind: 'check', number: own.last, part: 'whole', content: encodeVersion(own.shared.version) })
+    this.#broadcast(own, { kind: 'check', number: own.last, part: 'whole', content: encodeVersion(own.shared.version) })
     for (const other of own.others.values())
       if (other.sent.number > 0) this.toOne(own, other, { kind: 'check', number: other.sent.number })
     // Keep checking while the outbox is not empty: it may be blocked by a lost acknowledgement.
@@ -119,10 +119,10 @@ export class Sender {
   }
 
   /** Broadcasts a message part, or the end of the stream, with the next sequence number. */
-  toAll(own: LocalStream, kind: 'post' | 'end', content: Uint8Array = EMPTY, part: Part = 'whole'): void {
+  broadcastNext(own: LocalStream, kind: 'post' | 'end', content: Uint8Array = EMPTY, part: Part = 'whole'): void {
     own.last = (own.last + 1) >>> 0
     this.#wasSent(own)
-    this.#toAll(own, { kind, number: own.last, part, content })
+    this.#broadcast(own, { kind, number: own.last, part, content })
   }
 
   toOne(own: LocalStream, { node: to, id: target }: RemoteStream, message: ToOne): void {
@@ -130,11 +130,7 @@ export class Sender {
     this.#router.push(this.#replica, this.#router.self, bytes)
   }
 
-  /**
-   * Queues a broadcast with the number that the caller has chosen. Does nothing if no other page is
-   * in the channel.
-   */
-  #toAll(own: LocalStream, message: Pick<Routed, 'kind' | 'number' | 'part' | 'content'>): void {
+  #broadcast(own: LocalStream, message: Pick<Routed, 'kind' | 'number' | 'part' | 'content'>): void {
     if (own.others.size === 0) return
     const bytes = this.#encode({ ...message, to: 0, stream: own.id, target: 0 })
     this.#router.push(this.#replica, this.#router.self, bytes)
@@ -151,8 +147,8 @@ export class Sender {
   #maySend(to: RemoteStream | null): boolean {
     // Ignore the window of a page that has left (`isListed` is false), so that a message for it
     // does not block the messages behind it.
-    const isTaken = to === null || !to.isListed || (to.sent.bytes - to.taken) >>> 0 < WINDOW_BYTES
-    return isTaken && this.#router.hasRoom(this.#replica, this.#router.self)
+    const isWindowOpen = to === null || !to.isListed || (to.sent.bytes - to.taken) >>> 0 < WINDOW_BYTES
+    return isWindowOpen && this.#router.hasRoom(this.#replica, this.#router.self)
   }
 
   #wasSent(own: LocalStream): void {

@@ -174,13 +174,14 @@ export class Mesh {
    */
   status(): {
     readonly connecting: readonly ReplicaId[]
+    readonly linkCount: number
     readonly transferred: ReadonlyMap<ReplicaId, boolean>
     readonly open: readonly MemberLink[]
   } {
     const all = [...this.#links.values()]
     const open = all.filter(({ opened }) => opened)
     const transferred = new Map([...all, ...open].map((link) => [link.peer, link.transferred] as const))
-    return { connecting: this.#dialing.connecting(this.#options.now()), transferred, open }
+    return { connecting: this.#dialing.connecting(this.#options.now()), linkCount: all.length, transferred, open }
   }
 
   /**

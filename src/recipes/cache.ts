@@ -85,10 +85,8 @@ export class Cache extends Opaque implements AsyncDisposable {
   readonly #becomesReady: Promise<void>
   /** The error that stopped the updates permanently, or null. */
   #failure: unknown = null
-  /** True once the initial load is complete. */
-  #isReady = false
-  #stale = false
-  #isDisconnected = false
+  #isLoaded = false
+  #state: 'current' | 'disconnected' | 'catchingUp' = 'current'
   /**
    * What the next update reads. `changed`: the nodes in `#changed`. `missed`: the same, after a
    * reconnect that replayed all missed changes. `all`: every node, because changes may be missing.
@@ -134,7 +132,7 @@ export class Cache extends Opaque implements AsyncDisposable {
 
   /** True from the loss of the connection until the cache has caught up again. */
   get stale(): boolean {
-    return this.#stale
+    return this.#state !== 'current'
   }
 
   /**
@@ -161,20 +159,15 @@ export class Cache extends Opaque implements AsyncDisposable {
   events(options: { readonly signal?: AbortSignal; readonly buffer?: number } = {}): AsyncIterableIterator<CacheEvent> {
     const { signal, buffer = 4096 } = checkWait(options, EVENTS_OPTIONS)
     if (buffer !== Number.POSITIVE_INFINITY) checkWhole(buffer, 'buffer', 1)
-    const now: CacheEvent[] = [...this.#nodes.values()].map((node) => ({ type: 'put', node, previous: null }))
-    if (this.#isReady) now.push({ type: 'ready' })
+    const initial: CacheEvent[] = [...this.#nodes.values()].map((node) => ({ type: 'put', node, previous: null }))
+    if (this.#isLoaded) initial.push({ type: 'ready' })
     const over = new AbortController()
-    // The arguments: the initial events, the capacity, the events that replace the content on
-    // overflow, and the cleanup when the iteration ends.
-    const reader = new EventBuffer<CacheEvent>(
-      now,
-      buffer,
-      () => [{ type: 'resync' }],
-      () => {
-        over.abort()
-        this.#readers.delete(reader)
-      },
-    )
+    const onOverflow = (): CacheEvent[] => [{ type: 'resync' }]
+    const onEnd = (): void => {
+      over.abort()
+      this.#readers.delete(reader)
+    }
+    const reader = new EventBuffer(initial, buffer, onOverflow, onEnd)
     if (this.#failure !== null) reader.end(this.#failure)
     else if (this.#stop.signal.aborted || signal?.aborted) reader.end(null)
     else this.#readers.add(reader)
@@ -226,8 +219,7 @@ export class Cache extends Opaque implements AsyncDisposable {
   async #run(client: ZnodeClient, ready: () => void): Promise<void> {
     const { signal } = this.#stop
     this.#client = client
-    this.#isDisconnected = false
-    this.#toRead = 'all'
+    this.#catchUp('all')
     const notices = await untilAnswered(client, () => client.watch(this.path, { recursive: true, signal }), signal)
     // `end` gets the error with which the watch ends, for example when the session expires.
     let end: { readonly error: unknown } | null = null
@@ -253,13 +245,13 @@ export class Cache extends Opaque implements AsyncDisposable {
     if (covered === 'all') await this.#readAll()
     else await this.#read([...this.#changed])
     // Update `stale` before emitting the event, so that its consumers see the new value.
-    if (covered !== 'changed') this.#stale = this.#isDisconnected
-    if (!this.#isReady) {
-      this.#isReady = true
+    if (covered !== 'changed' && this.#state === 'catchingUp') this.#state = 'current'
+    if (!this.#isLoaded) {
+      this.#isLoaded = true
       ready()
       this.#report({ type: 'ready' })
     } else if (covered === 'all') this.#report({ type: 'resync' })
-    else if (covered === 'missed' && !this.#isDisconnected) this.#report({ type: 'ready' })
+    else if (covered === 'missed' && !this.stale) this.#report({ type: 'ready' })
   }
 
   /**
@@ -270,20 +262,20 @@ export class Cache extends Opaque implements AsyncDisposable {
   async #listen(notices: AsyncIterable<WatchNotice>): Promise<void> {
     for await (const { type, path } of notices) {
       if (type === 'lost') {
-        this.#isDisconnected = true
-        this.#stale = true
+        this.#state = 'disconnected'
         this.#report({ type: 'stale' })
         continue
       }
-      if (type === 'resumed') {
-        this.#isDisconnected = false
-        if (this.#toRead === 'changed') this.#toRead = 'missed'
-      } else if (type === 'resync') {
-        this.#isDisconnected = false
-        this.#toRead = 'all'
-      } else this.#changed.add(path)
+      if (type === 'resumed') this.#catchUp('missed')
+      else if (type === 'resync') this.#catchUp('all')
+      else this.#changed.add(path)
       this.#hasWork.wake()
     }
+  }
+
+  #catchUp(toRead: 'missed' | 'all'): void {
+    if (this.#state === 'disconnected') this.#state = 'catchingUp'
+    if (this.#toRead !== 'all') this.#toRead = toRead
   }
 
   /** Reads the whole subtree breadth-first, and drops the nodes that no longer exist. */
@@ -313,11 +305,9 @@ export class Cache extends Opaque implements AsyncDisposable {
     for (const path of paths) this.#changed.delete(path)
     const nodes = new Map<string, Omit<CachedNode, 'path'> | null>()
     const take = (at: number, node: Omit<CachedNode, 'path'> | null) => nodes.set(paths[at] as string, node)
-    // `readNodes` reads each path with the function in its last argument, and passes the result to
-    // `take`. A node that is missing or unreadable becomes null.
-    await readNodes(this.#client, paths, take, this.#stop.signal, (...read) =>
-      this.#unlessForbidden(dataOrNull(...read), null, this.#nodes.get(read[1])),
-    )
+    const readOrNull: typeof dataOrNull = (client, path, call) =>
+      this.#unlessForbidden(dataOrNull(client, path, call), null, this.#nodes.get(path))
+    await readNodes(this.#client, paths, take, this.#stop.signal, readOrNull)
     const changed: CachedNode[] = []
     for (const [path, node] of nodes) {
       if (node === null) this.#drop(path)

@@ -28,8 +28,7 @@ const REST_WHEN_FULL = 10_000
  * If the tasks fail everywhere, the tasks are at fault, and no worker rests.
  */
 export class Failures {
-  /** The number of consecutive failed attempts. */
-  row = 0
+  consecutive = 0
   /**
    * When the current rest ends, in milliseconds on the leader's clock. 0 if none began since the
    * last success.
@@ -45,25 +44,25 @@ export class Failures {
    * Failures, or undefined if it has had none.
    */
   add(elsewhere: readonly (Failures | undefined)[], now: number): void {
-    this.row++
+    this.consecutive++
     this.#share = this.#share * 0.9 + 0.1
     // Ignore workers that rest or have not succeeded since their rest: their failures are not the
     // tasks' fault.
     const shares = elsewhere.flatMap((other) => (other === undefined ? 0 : other.restsUntil > 0 ? [] : other.#share))
     const usual = Math.max(SHARE_MIN, shares.reduce((sum, share) => sum + share, 0) / Math.max(1, shares.length))
-    // `usual ** row` is the probability of this many consecutive failures on a healthy worker.
-    if (usual ** this.row * UNLIKELY < 1) this.restsUntil = now + backoff(REST, this.#rests++, REST_MAX)
+    // The power is the probability of this many consecutive failures on a healthy worker.
+    if (usual ** this.consecutive * UNLIKELY < 1) this.restsUntil = now + backoff(REST, this.#rests++, REST_MAX)
   }
 
   /** Starts a rest immediately, because the worker has no space, which is no fault of the task. */
   lackedSpace(now: number): void {
-    this.row++
+    this.consecutive++
     if (this.restsUntil <= now) this.restsUntil = now + backoff(REST_WHEN_FULL, this.#rests++, REST_MAX)
   }
 
   /** Records successful attempts, which end any rest. */
   end(successes = 1): void {
-    this.row = 0
+    this.consecutive = 0
     this.restsUntil = 0
     this.#rests = 0
     this.#share *= 0.9 ** successes

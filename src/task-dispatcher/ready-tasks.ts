@@ -102,7 +102,7 @@ export const isBefore = (a: QueueHead, b: QueueHead): boolean =>
 /**
  * All waiting tasks that can go to the same workers. They need the same handler (`name`) and
  * labels, have the same *unfit* workers (which reported that they cannot run the task), and last
- * failed on the same worker (`failedAt`), if at all. Tasks that have had an attempt are kept apart
+ * failed on the same worker, if at all. Tasks that have had an attempt are kept apart
  * from new ones, so that an ordered group can run its retries first.
  */
 export class DemandQueue {
@@ -145,10 +145,10 @@ export class DemandQueue {
  */
 const JOB_DEMANDS_MAX = 32
 
-function demandKey({ name, requires, attempt, hasBegun, unfit, failedAt }: TaskFacts): string {
+function demandKey({ name, requires, attempt, hasBegun, unfit, failedOnWorker }: TaskFacts): string {
   const labels = Object.entries(requires).sort(([a], [b]) => (a < b ? -1 : 1))
   if (attempt === 0) return JSON.stringify([name, labels])
-  return JSON.stringify([name, labels, hasBegun, failedAt, unfit.map(({ worker }) => worker).sort()])
+  return JSON.stringify([name, labels, hasBegun, failedOnWorker, unfit.map(({ worker }) => worker).sort()])
 }
 
 /** The scheduling state and the limits of one task group, across all demands. */

@@ -74,7 +74,7 @@ export class Stealing {
     let missingAt: MissingAt | undefined
     for (const thief of this.#workers.open()) {
       const { wid } = thief
-      if (wid === lease.wid || !canDo(thief, task) || thief.failures.get(task.name)?.row) continue
+      if (wid === lease.wid || !canDo(thief, task) || thief.failures.get(task.name)?.consecutive) continue
       if (forecast.lineOf(wid)?.isStalled) continue
       missingAt ??= this.#missing(task)
       const { input, shared } = missingAt(thief)

@@ -61,7 +61,7 @@ export interface TaskFacts {
   /** How many of its attempts have failed. */
   readonly fails: number
   /** While the task waits for a retry, the worker whose attempt failed last. Otherwise `''`. */
-  readonly failedAt: string
+  readonly failedOnWorker: string
   /** True if a worker may get the lease before it has a free slot: see `mayPrefetch`. */
   readonly mayPrefetch: boolean
   /** The workers that have reported that they cannot run the task. */
@@ -169,7 +169,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     incomplete: entry.kind === 'head' && mayHaveLedger(entry.state) ? entry.prefix : undefined,
     fails: record.fails,
     // `by` names the last run, as `<worker id>/<lease name>`.
-    failedAt: record.state === 'wait' && record.fails > 0 ? (record.by?.split('/', 1)[0] ?? '') : '',
+    failedOnWorker: record.state === 'wait' && record.fails > 0 ? (record.by?.split('/', 1)[0] ?? '') : '',
     mayPrefetch: mayPrefetch(record),
     unfit: record.unfit ?? NONE,
     due: dueAt(record, stat),

@@ -32,13 +32,10 @@ export async function reportBlockedServers(
   await reportPermission(servers, tell, signal).catch(swallow())
 }
 
-/**
- * The state of a page's links. `connecting` lists the peers that it is still connecting to, and the
- * keys of `transferred` are the peers that it is linked to.
- */
+/** The peers that a page is still connecting to, and the number of its links, open or not. */
 export interface LinkStatus {
   readonly connecting: readonly unknown[]
-  readonly transferred: ReadonlyMap<unknown, unknown>
+  readonly linkCount: number
 }
 
 /**
@@ -46,11 +43,10 @@ export interface LinkStatus {
  * failed, signaling or WebRTC. Returns null if neither has failed, which means that the voters
  * really are offline.
  */
-export function failedStep(servers: SignalServers | null, { connecting, transferred }: LinkStatus): string | null {
+export function failedStep(servers: SignalServers | null, { connecting, linkCount }: LinkStatus): string | null {
   const unreachable = whyUnreachable(servers)
   if (servers === null || unreachable !== null) return unreachable
-  // The keys of `transferred` are the linked peers, so this page has no link yet.
-  return transferred.size === 0 && connecting.length > 0
+  return linkCount === 0 && connecting.length > 0
     ? `a member has answered, but no connection to it has opened yet: ${hasWebRtc() ? 'a firewall may block UDP' : NO_WEBRTC}.`
     : null
 }

@@ -11,7 +11,7 @@
  */
 
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
-import { isBeyondJson, storedText, type Value } from '../values/value.ts'
+import { isBeyondJson, storedText, TEXT_KIND, type Value } from '../values/value.ts'
 import { decodeRequirements, encodeRequirements, type Requirements } from './capabilities.ts'
 import { readFailure } from './failure.ts'
 import { Fields, malformed, type UnknownFields, unknownFields } from './fields.ts'
@@ -210,7 +210,7 @@ const readUnfit = (fields: Fields): UnfitWorker => ({
 })
 
 function readInput(fields: Fields): Value {
-  const [kind, text] = [fields.oneOf('kind', ['none', 'json', 'bytes']), fields.text('text')]
+  const [kind, text] = [fields.oneOf('kind', ['none', TEXT_KIND, 'bytes']), fields.text('text')]
   return { kind, bytes: kind === 'bytes' ? Uint8Array.from(atob(text), (char) => char.charCodeAt(0)) : utf8(text) }
 }
 
@@ -358,7 +358,7 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
     near: fields.has('near') ? fields.texts('near') : undefined,
     copyTime: fields.has('copyTime') ? fields.amount('copyTime') : undefined,
     input: fields.has('input') ? readInput(fields.fields('input')) : undefined,
-    value: { kind: fields.oneOf('value', ['none', 'json', 'bytes']), bytes: bytes.subarray(4 + length) },
+    value: { kind: fields.oneOf('value', ['none', TEXT_KIND, 'bytes']), bytes: bytes.subarray(4 + length) },
   }
   knownKeys ??= new Set(Object.keys(headerOf({ ...record, requires: {} })))
   const unknown = unknownFields(header, knownKeys)

@@ -18,6 +18,7 @@ import {
   fromMarkedText,
   fromValue,
   markedText,
+  TEXT_KIND,
   tooLarge,
   toValue,
   type Value,
@@ -92,7 +93,7 @@ export class OutgoingValue {
     const { kind, bytes } = this.value()
     const content = { bytes: bytes.slice(), size: bytes.length, type: '' } as const
     const file = { content, place: 'result', modified: 0 }
-    return kind === 'json'
+    return kind === TEXT_KIND
       ? new OutgoingValue(null, [{ ...file, as: TEXT_FILE }])
       : new OutgoingValue(null, [{ ...file, as: 'Uint8Array' }], toText('result', new SentFile(1)).text)
   }
@@ -156,7 +157,7 @@ export function toOutgoing(
   }
   const plain = files.length === 0 ? utf8(markedText(sent)) : null
   const size = plain?.length ?? sizeOf(sent.text, files)
-  if (size <= limit) return new OutgoingValue(plain && { kind: 'json', bytes: plain }, files, sent.text)
+  if (size <= limit) return new OutgoingValue(plain && { kind: TEXT_KIND, bytes: plain }, files, sent.text)
   if (spills) return spill(argument, whole, wholeFiles, limit)
   if (files.length > 0 && sizeOf(sent.text, []) <= limit) throw tooMany(argument, files.length, limit)
   throw tooLarge(argument, size, limit, remedy)
@@ -173,7 +174,7 @@ export function checkItem(argument: string, item: EncodedItem, limit: ValueLimit
 export function jsonToOutgoing(argument: string, text: string, limit: number): OutgoingValue {
   const bytes = utf8(text)
   return bytes.length <= limit
-    ? new OutgoingValue({ kind: 'json', bytes })
+    ? new OutgoingValue({ kind: TEXT_KIND, bytes })
     : spill(argument, { text, isJson: true }, [], limit)
 }
 

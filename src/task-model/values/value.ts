@@ -13,13 +13,12 @@ import { refuse } from '../../client/arguments.ts'
 import { CopiedInput } from './copier.ts'
 import { fromText, type SentText, toText } from './value-text.ts'
 
-/**
- * A task's input or output in its stored form: nothing, raw bytes, or text. Despite its name, the
- * kind `json` covers all text: either JSON, or `#` followed by devalue's output for a value that
- * JSON cannot represent.
- */
+/** Text is either JSON, or `#` and devalue's output for a value that JSON cannot represent. */
+export const TEXT_KIND = 'json'
+
+/** A task's input or output in its stored form: nothing, text, or raw bytes. */
 export interface Value {
-  readonly kind: 'none' | 'json' | 'bytes'
+  readonly kind: 'none' | typeof TEXT_KIND | 'bytes'
   readonly bytes: Uint8Array
 }
 
@@ -57,7 +56,7 @@ export const fromMarkedText = (text: string, files: readonly unknown[] = []): un
   parseStored(() => (text.startsWith(MARK) ? fromText(text.slice(MARK.length), files) : JSON.parse(text)))
 
 const textValue = (argument: string, sent: SentText, limit: number): Value => ({
-  kind: 'json',
+  kind: TEXT_KIND,
   bytes: checkedBytes(argument, utf8(markedText(sent)), limit),
 })
 
@@ -85,14 +84,14 @@ export function tooLarge(
 }
 
 /** True if the value is stored as text that is not JSON. */
-export const isBeyondJson = ({ kind, bytes }: Value): boolean => kind === 'json' && bytes[0] === MARK_BYTE
+export const isBeyondJson = ({ kind, bytes }: Value): boolean => kind === TEXT_KIND && bytes[0] === MARK_BYTE
 
 /**
  * Encodes a value with files. `parts` has the metadata of each file, and `text` comes from
  * `toText`.
  */
 export const valueWithFiles = (parts: readonly unknown[], text: string): Value => ({
-  kind: 'json',
+  kind: TEXT_KIND,
   bytes: utf8(`${MARK}${FILES}${JSON.stringify(parts)}\n${text}`),
 })
 

@@ -12,6 +12,7 @@ test('inspect() writes the id of a session as JSON writes the owner of its nodes
   const started = { forkedFrom: null }
   const { sessions } = inspection('e', started as never, state as never, {
     connecting: [],
+    linkCount: 0,
     transferred: new Map(),
     open: [],
   })

@@ -54,7 +54,7 @@ async function serve(options: ServeGuestsOptions & TaskQueueOptions<AnyTasks> = 
   const guest = (work: Work, slots = 1, page?: string): GuestRunner => {
     const { clock } = here.tab
     const executor = new PageExecutor({ work }, clock)
-    const parts = { clock, executor, slots, nextTurn: queueMicrotask, welcomed: ignore, ran: ignore }
+    const parts = { clock, executor, slots, nextTurn: queueMicrotask, welcomed: ignore }
     return new GuestRunner(connect(page), parts)
   }
   return { tab, connect, guest }
@@ -132,7 +132,7 @@ test('if a guest is lost in a batch, the earlier results of that batch are kept'
   const { clock } = here.tab
   const work = (n: unknown) => wait(10).then(() => (n === 43 ? pipe.close() : new Blob([new Uint8Array(1)])))
   const executor = new PageExecutor({ work }, clock)
-  new GuestRunner(pipe, { clock, executor, slots: 1, nextTurn: queueMicrotask, welcomed: ignore, ran: ignore })
+  new GuestRunner(pipe, { clock, executor, slots: 1, nextTurn: queueMicrotask, welcomed: ignore })
   const job = await tabs.until(here.queue.map('work', numbers(44), { timeout: 5000 }))
   await tabs.pass(20_000)
   expect(await tabs.until(job.progress())).toMatchObject({ done: 43, open: 1 })

@@ -41,7 +41,7 @@ async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQu
   const guest = (handlers: Handlers, slots = 1): GuestRunner =>
     new GuestRunner(connect(), {
       ...{ clock: tab.clock, executor: new PageExecutor(handlers, tab.clock), slots, nextTurn: queueMicrotask },
-      ...{ welcomed: () => undefined, ran: () => undefined },
+      ...{ welcomed: () => undefined },
     })
   /** A guest that offers a slot, and does anything with its first task. Resolves with the goodbye. */
   const rogue = (
