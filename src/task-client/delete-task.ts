@@ -7,13 +7,13 @@ import { untilGone } from '../recipes/node-change.ts'
 import { commit } from '../task-model/job-nodes.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
+import { leasesOf } from '../task-model/queue-facts.ts'
 import { leaseName, type QueuePaths } from '../task-model/queue-paths.ts'
 import { entryOf } from '../task-model/records/job-records.ts'
 import { decodeRecord, encodeRecord, type TaskRecord } from '../task-model/records/task-record.ts'
 import { cancelledByHand } from '../task-model/transitions.ts'
 import { keyHolder } from './deduplication.ts'
 import { readIndex } from './queue-index.ts'
-import { leasesOf } from './stored-tasks.ts'
 
 /** Implements `TaskHandle.delete`. */
 export async function deleteTask(

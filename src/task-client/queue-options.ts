@@ -1,9 +1,9 @@
 import { checkObject, refuse } from '../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
 import { checkInteger, checkTaskName } from '../task-model/names.ts'
+import type { Schemas, Sides, TaskSchemas } from '../task-model/schemas.ts'
 import type { TaskMap } from '../task-model/task-types.ts'
 import type { ValueLimit } from '../task-model/values/outgoing.ts'
-import type { StandardSchema, TaskSchemas } from './schemas.ts'
 
 // Validates the options of `keeper.queue`. This file is in the main bundle, so that the call can
 // throw synchronously. The rest of the queue is loaded when a page first uses one.
@@ -74,13 +74,6 @@ function checkNames(names: unknown): ReadonlySet<string> | null {
   if (!isList) throw refuse('names', 'must be a list of task names')
   return new Set([...(names as Iterable<unknown>)].map((name) => checkTaskName('names', name)))
 }
-
-/** The schemas for the input and the output of one task. */
-interface Sides {
-  readonly in?: StandardSchema
-  readonly out?: StandardSchema
-}
-export type Schemas = ReadonlyMap<string, Sides>
 
 const SIDES: WrongNames<Sides> = { in: 'input args', out: 'output result' }
 

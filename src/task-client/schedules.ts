@@ -5,6 +5,7 @@ import { checkObject, refuse } from '../client/arguments.ts'
 import { checkOptions, type WrongNames, warn } from '../client/known-options.ts'
 import { childrenOf } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
+import { dispatcherTime } from '../task-model/dispatcher-time.ts'
 import { checkWord } from '../task-model/names.ts'
 import { completeQueue, ensureQueue, readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
@@ -18,7 +19,6 @@ import {
 } from '../task-model/records/schedule.ts'
 import type { newSchedule, replaceSchedule } from '../task-model/records/schedule-times.ts'
 import type { TaskRecord } from '../task-model/records/task-record.ts'
-import { dispatcherTime } from './dispatcher-time.ts'
 
 /** The longest schedule id, in characters. It leaves room for the `@<time>` in its tasks' ids. */
 const ID_MAX = 100

@@ -1,6 +1,7 @@
 // Lists and reads the znodes of a queue's tasks and leases.
 import type { Stat, ZnodeClient } from '../client/api.ts'
 import { childrenOf, type NodeData, readNodes } from '../recipes/nodes.ts'
+import { leasesOf } from '../task-model/queue-facts.ts'
 import { parseLease, type QueuePaths } from '../task-model/queue-paths.ts'
 import { readRecord, type TaskRecord } from '../task-model/records/task-record.ts'
 import type { TaskState } from '../task-model/task-types.ts'
@@ -35,16 +36,6 @@ export async function* idsOf(
   const failed = scopes.includes('failed') ? await childrenOf(client, paths.dead) : []
   const leases = scopes.includes('running') ? [...(await leasesOf(client, paths)).keys()] : []
   yield [...new Set([...failed, ...leases.flatMap((lease) => parseLease(lease)?.id ?? [])])]
-}
-
-/** Maps the name of each lease to the id of its worker, with one read for each worker. */
-export async function leasesOf(client: ZnodeClient, paths: QueuePaths): Promise<Map<string, string>> {
-  const leases = new Map<string, string>()
-  const look = async (wid: string): Promise<void> => {
-    for (const lease of await childrenOf(client, paths.mailbox(wid))) leases.set(lease, wid)
-  }
-  await Promise.all((await childrenOf(client, paths.mailboxes)).map(look))
-  return leases
 }
 
 interface Known {

@@ -9,7 +9,7 @@ import { WakeSignal } from '../recipes/wake-signal.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
-import { ReportBasis, type ReportContext } from './report-basis.ts'
+import { ReportBasis, type ReportContext } from '../task-model/report-basis.ts'
 import { onAwaited } from './wait-for-end.ts'
 import { watchBelow } from './watch-below.ts'
 

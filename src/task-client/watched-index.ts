@@ -12,7 +12,7 @@ import { pinSession } from '../recipes/across-sessions.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
-import type { ReportContext } from './report-basis.ts'
+import type { ReportContext } from '../task-model/report-basis.ts'
 import { watchBelow } from './watch-below.ts'
 
 /** How long an index is kept after its last use, in milliseconds. */

@@ -12,9 +12,9 @@
  */
 import { EMPTY, fromUtf8 } from '../base/bytes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
-import { QueueFacts } from '../task-client/task-report.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
+import { QueueFacts } from '../task-model/queue-facts.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { isSuitable } from '../task-model/records/capabilities.ts'
 import { limitsOf } from '../task-model/records/queue-config.ts'

@@ -1,5 +1,4 @@
-import type { Schemas } from '../task-client/queue-options.ts'
-import { listIssues } from '../task-client/schemas.ts'
+import { listIssues, type Schemas } from '../task-model/schemas.ts'
 import type { Runner } from './executor.ts'
 import { UnfitError } from './unfit-error.ts'
 

@@ -5,7 +5,7 @@ import { taskIds } from '../../task-model/job-nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { parseRange } from '../../task-model/records/job-records.ts'
-import type { ReportContext } from '../report-basis.ts'
+import type { ReportContext } from '../../task-model/report-basis.ts'
 import { type ByQueue, KEPT_FOR, sharedIndex, WatchedIndex } from '../watched-index.ts'
 
 const indexes: ByQueue<JobIds> = new WeakMap()

@@ -4,7 +4,7 @@ import { leaseName, type QueuePaths } from '../../task-model/queue-paths.ts'
 import { readRecord } from '../../task-model/records/task-record.ts'
 import { unreachableFile } from '../../task-model/values/file-holders.ts'
 import { missingFileMessage } from '../../task-model/values/files.ts'
-import { QueueFacts, reportOf } from '../task-report.ts'
+import { ReportFacts, reportOf } from '../task-report.ts'
 import type { JobTracker } from './job-tracker.ts'
 
 /** Explains a job's state by its first item that has a worker, or else by its first open item. */
@@ -13,7 +13,7 @@ export async function reasonOf(
   paths: QueuePaths,
   { head, tasks, progress }: JobTracker,
 ): Promise<string> {
-  const facts = new QueueFacts(context, paths)
+  const facts = new ReportFacts(context, paths)
   const leases = await facts.leases()
   const open = [...tasks.values()].filter(({ record }) => record.state === 'wait')
   open.sort((a, b) => a.range.first - b.range.first)

@@ -3,11 +3,11 @@ import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { NodeData } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
-import { readNode } from '../task-model/nodes.ts'
-import type { QueueContext } from '../task-model/queue-context.ts'
-import type { QueuePaths } from '../task-model/queue-paths.ts'
-import { pausedFor, pauseEnd } from '../task-model/records/timed-pause.ts'
-import type { TermStart } from '../task-model/task-facts.ts'
+import { readNode } from './nodes.ts'
+import type { QueueContext } from './queue-context.ts'
+import type { QueuePaths } from './queue-paths.ts'
+import { pausedFor, pauseEnd } from './records/timed-pause.ts'
+import type { TermStart } from './task-facts.ts'
 
 /**
  * A page's estimate of the time on the clock of the dispatcher, which assigns tasks to workers and

@@ -3,9 +3,10 @@ import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Op } from '../../client/api.ts'
 import { useOp } from '../../files/records.ts'
-import type { QueueContext } from '../../task-model/queue-context.ts'
-import type { QueuePaths } from '../../task-model/queue-paths.ts'
-import { offers } from '../../task-model/records/capabilities.ts'
+import type { QueueContext } from '../queue-context.ts'
+import { QueueFacts } from '../queue-facts.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import { offers } from '../records/capabilities.ts'
 import {
   type ItemRange,
   type ItemText,
@@ -14,14 +15,13 @@ import {
   recordOfItems,
   recordOfRange,
   singleOf,
-} from '../../task-model/records/job-records.ts'
-import type { TaskRecord } from '../../task-model/records/task-record.ts'
-import { partsOf } from '../../task-model/values/files.ts'
-import { decodeItem, type EncodedItem, hasBlob, itemOf, RESULTS_METADATA_BYTES } from '../../task-model/values/item.ts'
-import { jsonToOutgoing, type OutgoingValue, packToOutgoing, toOutgoing } from '../../task-model/values/outgoing.ts'
-import { Pack } from '../../task-model/values/pack.ts'
-import { hasFiles, isJsonText } from '../../task-model/values/value.ts'
-import { QueueFacts } from '../task-report.ts'
+} from '../records/job-records.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import { partsOf } from './files.ts'
+import { decodeItem, type EncodedItem, hasBlob, itemOf, RESULTS_METADATA_BYTES } from './item.ts'
+import { jsonToOutgoing, type OutgoingValue, packToOutgoing, toOutgoing } from './outgoing.ts'
+import { Pack } from './pack.ts'
+import { hasFiles, isJsonText } from './value.ts'
 
 /** Returns the inputs of a batch. `input` is the decoded value of its task. */
 export const inputsOf = ({ first, count }: ItemRange, input: unknown): readonly EncodedItem[] =>

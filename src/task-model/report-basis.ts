@@ -1,4 +1,4 @@
-import type { QueueContext } from '../task-model/queue-context.ts'
+import type { QueueContext } from './queue-context.ts'
 
 /**
  * What one reading of reports has depended on, besides the znodes of its queue. The code that

@@ -1,14 +1,14 @@
 import { equalBytes } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
-import { readNode } from '../task-model/nodes.ts'
-import type { QueueContext } from '../task-model/queue-context.ts'
-import type { QueuePaths } from '../task-model/queue-paths.ts'
-import { originOf } from '../task-model/records/nonce.ts'
-import { withNeededInput } from '../task-model/records/rerun.ts'
-import { encodeRecord, readRecord, type TaskRecord } from '../task-model/records/task-record.ts'
-import { holdersOf, spareCopy } from '../task-model/values/file-holders.ts'
-import { filesOf } from '../task-model/values/file-part.ts'
+import { readNode } from './nodes.ts'
+import type { QueueContext } from './queue-context.ts'
+import type { QueuePaths } from './queue-paths.ts'
+import { originOf } from './records/nonce.ts'
+import { withNeededInput } from './records/rerun.ts'
+import { encodeRecord, readRecord, type TaskRecord } from './records/task-record.ts'
+import { holdersOf, spareCopy } from './values/file-holders.ts'
+import { filesOf } from './values/file-part.ts'
 
 /**
  * Resolves when the files of a completed task, which must be in this browser, have their second

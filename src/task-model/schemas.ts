@@ -1,9 +1,8 @@
 import { KeeperError } from '../base/errors.ts'
 import { warn } from '../client/known-options.ts'
-import type { TaskMap } from '../task-model/task-types.ts'
-import { CopiedInput } from '../task-model/values/copier.ts'
-import type { OutgoingValue } from '../task-model/values/outgoing.ts'
-import type { Schemas } from './queue-options.ts'
+import type { TaskMap } from './task-types.ts'
+import { CopiedInput } from './values/copier.ts'
+import type { OutgoingValue } from './values/outgoing.ts'
 
 /**
  * The interface that validators such as Zod, Valibot and ArkType share: Standard Schema, version 1
@@ -49,6 +48,13 @@ export type TaskSchemas<M extends TaskMap<M>> = {
   // Without `NoInfer`, the keys of a literal would become the queue's only tasks, of unknown types.
   readonly [K in NoInfer<keyof M & string>]?: { readonly in?: StandardSchema; readonly out?: StandardSchema }
 }
+
+/** The schemas for the input and the output of one task. */
+export interface Sides {
+  readonly in?: StandardSchema
+  readonly out?: StandardSchema
+}
+export type Schemas = ReadonlyMap<string, Sides>
 
 /** A keeper's open workers for one queue, each with its task names and its schemas. */
 export type OwnWorkers = Set<{ readonly names: readonly string[]; readonly schemas: Schemas }>
