@@ -260,7 +260,7 @@ test('any string is a group, with a rate of its own', async () => {
   for (const group of [...groups, ...groups]) await tabs.until(here.queue.add('send', group, { group }))
   await tabs.pass(1000)
   expect(sent).toEqual(groups)
-  for (const group of ['', '\ud800', 'x'.repeat(129)])
+  for (const group of ['', '\ud800', 'x'.repeat(256)])
     expect(await tabs.codeOf(here.queue.add('send', 0, { group }))).toBe('BadArguments')
 })
 
