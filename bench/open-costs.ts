@@ -8,7 +8,10 @@ import { machine, median } from './report.ts'
 type Report = (what: string, value: number) => void
 type Part = (tabs: Tabs, build: Build, report: Report) => Promise<void>
 
-const SETTLE_MS = 5000
+/** A quiet log is compacted within this time. */
+const COMPACT_MS = 5000
+/** A hidden leader has handed over by then, and spare links are closed. */
+const SETTLE_MS = 16_000
 const IDLE_MS = 5000
 
 const run = <T>(page: Page, body: string): Promise<T> => page.evaluate(`(async () => { ${body} })()`) as Promise<T>
@@ -41,7 +44,7 @@ const used: Part = async (tabs, build, report) => {
     await run(page, `await keeper.create('/value')`)
     const writes = `for (let i = 0; i < 1000; i++) await keeper.setData('/value', String(i))`
     await Promise.all([page, ...others.slice(0, 3)].map((one) => run(one, writes)))
-    await sleep(SETTLE_MS)
+    await sleep(COMPACT_MS)
     for (const other of others) await run(other, 'await keeper.close()')
   }
   await closeAll(others)
@@ -82,7 +85,6 @@ const twenty: Part = async (tabs, build, report) => {
     report(`20 ${kind} tabs: CPU until then, ms`, cpu)
     report(`20 ${kind} tabs: notices of a frozen tab`, alarms.filter(Boolean).length)
   }
-  await sleep(SETTLE_MS)
   report('Idle CPU of 20 tabs, ms/s', await idleCpu(tabs))
   await closeAll(pages)
 }
