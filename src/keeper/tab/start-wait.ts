@@ -3,8 +3,6 @@ export type WaitReason = 'script' | 'tab' | 'storage'
 
 /** How often the reason for the wait is checked, in milliseconds. */
 const LOOK_MS = 3000
-/** A tab that opens first may be frozen once its turn has taken this many milliseconds. */
-const TURN_MS = 2500
 /** After this many milliseconds without progress, the message also says what to check. */
 const ADVISE_AFTER_MS = 15_000
 
@@ -27,7 +25,7 @@ const STALLED: Partial<Record<keyof typeof REASONS, string>> = { script: REASONS
 
 /**
  * Reports through `tell` why the replica has not started yet: after `LOOK_MS`, and again whenever
- * the reason changes. `queuedAt` returns when this page last advanced in the queue of opening tabs.
+ * the reason changes. Nothing is reported before the time that `quietUntil` returns.
  * Returns a function that stops the reports.
  */
 export function reportWait(
@@ -35,14 +33,13 @@ export function reportWait(
   waitsFor: () => WaitReason,
   tell: (message: string) => void,
   bytesRead = (): number => 0,
-  queuedAt = (): number => Number.NEGATIVE_INFINITY,
+  quietUntil = (): number => 0,
 ): () => void {
   let progress = `${waitsFor()} 0`
   let began = performance.now()
   let reported = ''
   const timer = setInterval(() => {
-    // While the tabs ahead of this one finish their turns, none of them is frozen.
-    if (performance.now() - queuedAt() < TURN_MS) return
+    if (performance.now() < quietUntil()) return
     const what = (globalThis.document as { prerendering?: boolean } | undefined)?.prerendering
       ? 'prerendered'
       : waitsFor()

@@ -30,6 +30,10 @@ import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
  * page assumes that the worker runs the wrong script.
  */
 const ANSWER_MS = 15_000
+/** A tab that opens first may be frozen once its turn has taken this many milliseconds. */
+const TURN_MS = 2500
+/** Replaces TURN_MS once the queue has moved, because tabs that open together slow each other down. */
+const BUSY_TURN_MS = 10_000
 
 type Calls = Omit<ReplicaService, 'hello' | 'start' | 'leave'>
 
@@ -117,20 +121,20 @@ export class WorkerHost {
     if (debug) worker.postMessage({ debug: true })
     let waits: WaitReason = 'script'
     let read = 0
-    let queuedAt = 0
+    let quietUntil = 0
     const stopReporting = reportWait(
       options.ensemble,
       () => waits,
       late,
       () => read,
-      () => queuedAt,
+      () => quietUntil,
     )
     let timer: ReturnType<typeof setTimeout> | undefined
     // Handles the worker's reports during its start: bytes read, or whether it waits for another
     // tab. Any other message shows that its script is running, and starts the timeout for `hello`.
     const receive = ({ data }: MessageEvent<WaitNotice | null>): void => {
       const said = data?.waitsForTab
-      if (said !== undefined) queuedAt = performance.now()
+      if (said !== undefined) quietUntil = performance.now() + (quietUntil === 0 ? TURN_MS : BUSY_TURN_MS)
       if (data?.bytesRead !== undefined) {
         read = data.bytesRead
         reading(read, false)

@@ -37,7 +37,7 @@ test('a frozen tab is suspected only once the tabs ahead have stopped taking tur
     () => 'tab',
     tell,
     undefined,
-    () => queuedAt,
+    () => queuedAt + 2500,
   )
   for (let turn = 0; turn < 6; turn++) {
     queuedAt = performance.now()
