@@ -1,9 +1,9 @@
-// Writes the tables of docs/guides/troubleshooting.md from the comments in src/base/errors.ts.
+// Writes the tables of docs/reference/errors.md from the comments in src/base/errors.ts.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 const SOURCE = new URL('../src/base/errors.ts', import.meta.url)
-const PAGE = new URL('../docs/guides/troubleshooting.md', import.meta.url)
+const PAGE = new URL('../docs/reference/errors.md', import.meta.url)
 
 interface Code {
   readonly name: string

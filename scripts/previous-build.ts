@@ -48,9 +48,11 @@ async function buildModule(
   await bundle.close()
 }
 
-/** Returns the code blocks of the README and the guides, under the path of each document. */
+/** Returns the code blocks of the README and the manual, under the path of each document. */
 function examplesOf(commit: string): string {
-  const documents = git('ls-tree', '-r', '--name-only', commit, 'README.md', 'docs/guides').toString().trim()
+  const documents = git('ls-tree', '-r', '--name-only', commit, 'README.md', 'docs/guides', 'docs/reference')
+    .toString()
+    .trim()
   const sections = documents.split('\n').map((path) => {
     const text = git('show', `${commit}:${path}`).toString()
     return [`## ${path}`, ...(text.match(/^```\w*\n.*?^```$/gms) ?? [])].join('\n\n')

@@ -3,23 +3,31 @@ import { readdirSync } from 'node:fs'
 export const top: URL = new URL('../..', import.meta.url)
 
 const guides = (...names: string[]): string[] => names.map((name) => `docs/guides/${name}.md`)
+const reference = (...names: string[]): string[] => names.map((name) => `docs/reference/${name}.md`)
 
 /** The folders of the examples that are pages. */
 export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top), { recursive: true, encoding: 'utf8' })
   .flatMap((path) => /^([\w-]+)[/\\]index\.html$/.exec(path)?.[1] ?? [])
   .sort()
 
+/** The reference, by subject. */
+export const REFERENCE: Readonly<Record<string, readonly string[]>> = {
+  General: reference('concepts', 'limits', 'errors', 'cli'),
+  Work: reference('jobs', 'tasks', 'retries', 'files', 'schedules', 'engines', 'outbox', 'guests'),
+  Coordination: reference('recipes', 'channels', 'tabs'),
+  Devices: reference('devices', 'offline', 'node-devices', 'thin-clients', 'gateways'),
+  'In your application': reference('frameworks', 'react', 'testing', 'inspector'),
+  'In production': [...reference('hosting', 'security', 'disasters', 'upgrading'), 'docs/benchmarks.md'],
+}
+
 /** The manual's table of contents: its sections with their documents, in the order of reading. */
 export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
-  Start: ['README.md', ...guides('tutorial', 'concepts'), 'examples/README.md'],
-  Work: guides('tasks', 'jobs', 'engines', 'files', 'outbox', 'schedules', 'guests'),
-  Coordination: guides('data', 'recipes', 'tabs', 'channels'),
-  Devices: guides('devices', 'offline', 'hosting', 'thin-clients', 'node-devices', 'gateways', 'security'),
-  'In your application': guides('frameworks', 'react', 'testing', 'inspector'),
-  Reference: [
-    ...guides('task-reference', 'cli', 'limits', 'troubleshooting', 'disasters', 'upgrading'),
-    'docs/benchmarks.md',
+  Start: ['README.md', 'examples/README.md'],
+  Guides: [
+    ...guides('tutorial', 'jobs', 'tasks', 'typescript', 'engines', 'devices', 'node-devices'),
+    ...guides('data', 'tabs', 'outbox', 'react', 'troubleshooting'),
   ],
+  Reference: Object.values(REFERENCE).flat(),
   Internals: [
     ...['architecture', 'protocol', 'decisions/README', 'testing', 'simulation'].map((name) => `docs/${name}.md`),
     ...['promises', 'known-bugs', 'dependencies', 'demo'].map((name) => `docs/${name}.md`),
@@ -28,15 +36,34 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-/** The guides of earlier releases that have another name now, each with the guide that has its text. */
+/** The guides of earlier releases that have moved, each with the page below `docs` that has its text. */
 export const MOVED_GUIDES: Readonly<Record<string, string>> = {
-  deployment: 'devices#choose-a-deployment',
-  errors: 'troubleshooting#errors',
-  node: 'gateways',
-  places: 'frameworks#where-a-keeper-can-be-opened',
-  signaling: 'devices',
-  talking: 'channels',
-  turn: 'hosting#turn-servers',
-  waiting: 'troubleshooting',
-  'web-locks': 'recipes#locks',
+  channels: 'reference/channels',
+  cli: 'reference/cli',
+  concepts: 'reference/concepts',
+  deployment: 'reference/devices#choose-a-deployment',
+  disasters: 'reference/disasters',
+  errors: 'reference/errors#errors',
+  files: 'reference/files',
+  frameworks: 'reference/frameworks',
+  gateways: 'reference/gateways',
+  guests: 'reference/guests',
+  hosting: 'reference/hosting',
+  inspector: 'reference/inspector',
+  limits: 'reference/limits',
+  node: 'reference/gateways',
+  offline: 'reference/offline',
+  places: 'reference/frameworks#where-a-keeper-can-be-opened',
+  recipes: 'reference/recipes',
+  schedules: 'reference/schedules',
+  security: 'reference/security',
+  signaling: 'reference/devices',
+  talking: 'reference/channels',
+  'task-reference': 'reference/tasks',
+  testing: 'reference/testing',
+  'thin-clients': 'reference/thin-clients',
+  turn: 'reference/hosting#turn-servers',
+  upgrading: 'reference/upgrading',
+  waiting: 'guides/troubleshooting',
+  'web-locks': 'reference/recipes#locks',
 }

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'vitepress'
-import { CONTENTS } from './contents.ts'
+import { CONTENTS, REFERENCE } from './contents.ts'
 import { buildExamples } from './examples.ts'
 import { pageOf, writePages } from './pages.ts'
 import { writeRedirects } from './redirects.ts'
@@ -21,10 +21,15 @@ function sidebarOf(pages: string): object {
       link: `/${pageOf(document)}`,
     }
   }
+  const subjects = Object.entries(REFERENCE).map(([text, documents]) => ({
+    text,
+    collapsed: true,
+    items: documents.map(entry),
+  }))
   const sections = Object.entries(CONTENTS).map(([text, documents]) => ({
     text,
     collapsed: text === 'Internals',
-    items: [...(text === 'Reference' ? [{ text: 'API reference', link: '/api/' }] : []), ...documents.map(entry)],
+    items: text === 'Reference' ? [{ text: 'API reference', link: '/api/' }, ...subjects] : documents.map(entry),
   }))
   return { '/api/': JSON.parse(readFileSync(join(pages, 'api/typedoc-sidebar.json'), 'utf8')), '/': sections }
 }

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { MOVED_GUIDES } from './contents.ts'
 
-/** Returns a page that forwards to a guide. An anchor in the old address replaces the default one. */
+/** Returns a page that forwards to `target`. An anchor in the old address replaces the default one. */
 function redirectTo(target: string): string {
   const [name, anchor] = target.split('#')
   const hash = anchor === undefined ? '' : `#${anchor}`
@@ -12,8 +12,8 @@ function redirectTo(target: string): string {
 <meta charset="utf-8">
 <meta name="robots" content="noindex">
 <title>This guide has moved</title>
-<script>location.replace('${name}.html' + (location.hash || '${hash}'))</script>
-<p><a href="${name}.html${hash}">This guide has moved.</a></p>
+<script>location.replace('../${name}.html' + (location.hash || '${hash}'))</script>
+<p><a href="../${name}.html${hash}">This guide has moved.</a></p>
 </html>
 `
 }

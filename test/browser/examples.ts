@@ -1,3 +1,4 @@
+import { transformSync } from 'rolldown/utils'
 import { blocksOf, codeBlocks } from '../fixtures/documents.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
@@ -11,7 +12,11 @@ declare global {
 }
 
 /** A module of a document, such as jobs.js, says its name in its first line. */
-const moduleName = (code: string): string | undefined => /^\/\/ (\S+\.js)\n/.exec(code)?.[1]
+const moduleName = (code: string): string | undefined => /^\/\/ (\S+\.[jt]s)\n/.exec(code)?.[1]
+
+/** Compiles a TypeScript example, and restores the quotes by which `start` finds its imports. */
+export const withoutTypes = (code: string): string =>
+  transformSync('example.ts', code).code.replace(/"(tabkeeper|\.\/[\w.]+)"/g, "'$1'")
 
 /** Starts a program as a document has it. What it takes for granted are properties of `window`. */
 export const start = (page: Page, program: string, modules: readonly string[] = []): Promise<void> =>
@@ -68,7 +73,7 @@ export function testExamples(
   const isModule = (code: string): boolean => moduleName(code) !== undefined
   const count = codeBlocks(document).filter(({ code }) => isModule(code)).length + printed.length
   const blocks = blocksOf(`test/browser/${spec}`, document, count)
-  const modules = blocks.filter(isModule)
+  const modules = blocks.filter(isModule).map(change)
 
   const tag = document === 'README.md' ? ['@story', '@smoke'] : []
 

@@ -1,3 +1,3 @@
 import { testExamples } from './examples.ts'
 
-testExamples('files-guide.spec.ts', 'docs/guides/files.md', [['image/png, 320 x 180']])
+testExamples('files-guide.spec.ts', 'docs/reference/files.md', [['image/png, 320 x 180']])

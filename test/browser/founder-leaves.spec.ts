@@ -170,7 +170,7 @@ test('a page that returns while its successor is offline reports which replica i
 
   const back = await returns()
   await toLibrary(back)
-  const [example = ''] = blocksOf('test/browser/founder-leaves.spec.ts', 'docs/guides/devices.md', 1)
+  const [example = ''] = blocksOf('test/browser/founder-leaves.spec.ts', 'docs/reference/devices.md', 1)
   const program = example.replace('wss://signal.example.org', far.options.signaling[0] ?? '')
   await start(back, `${program}\n window.keeper = keeper`)
   const printed = expect.poll(() => back.evaluate(() => window.printed), { intervals: [200] })

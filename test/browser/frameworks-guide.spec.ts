@@ -1,3 +1,3 @@
 import { testExamples } from './examples.ts'
 
-testExamples('frameworks-guide.spec.ts', 'docs/guides/frameworks.md', [['Hello']])
+testExamples('frameworks-guide.spec.ts', 'docs/reference/frameworks.md', [['Hello']])

@@ -5,7 +5,7 @@ import { expect, type Page } from './fixtures.ts'
 import { LONG_SESSION, loadRelease, open } from './in-page.ts'
 import { test } from './servers.ts'
 
-const [serves = '', works = ''] = blocksOf('test/browser/guests.spec.ts', 'docs/guides/guests.md', 2)
+const [serves = '', works = ''] = blocksOf('test/browser/guests.spec.ts', 'docs/reference/guests.md', 2)
 
 const serve = (page: Page): Promise<void> =>
   page.evaluate(async () => void (await window.keeper.queue('q').serveGuests()))
@@ -16,7 +16,7 @@ const invite = (page: Page, terms: { readonly expires?: number } = {}): Promise<
   )
 const ended = (page: Page): Promise<string> => page.evaluate(() => (window.kept as Guest).ended)
 
-test('the examples of docs/guides/guests.md: a guest computes a job, and its link is revoked', async ({
+test('the examples of docs/reference/guests.md: a guest computes a job, and its link is revoked', async ({
   browsers,
   servers,
 }) => {

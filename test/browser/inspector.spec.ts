@@ -107,7 +107,7 @@ test('it needs no exception from a strict policy, and fits a phone', async ({ co
 })
 
 test('the example of the guide shows it, and closes it', async ({ context }) => {
-  const [example] = blocksOf('test/browser/inspector.spec.ts', 'docs/guides/inspector.md', 1)
+  const [example] = blocksOf('test/browser/inspector.spec.ts', 'docs/reference/inspector.md', 1)
   const imports = { tabkeeper: '/src/index.ts', 'tabkeeper/inspector': '/src/inspector/index.ts' }
   const page = await openWith(
     context,

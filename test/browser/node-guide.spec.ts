@@ -8,9 +8,9 @@ import { run } from './examples.ts'
 import { expect, test } from './fixtures.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
-const [example = ''] = blocksOf('test/browser/node-guide.spec.ts', 'docs/guides/gateways.md', 1)
+const [example = ''] = blocksOf('test/browser/node-guide.spec.ts', 'docs/reference/gateways.md', 1)
 
-test('the page of docs/guides/gateways.md is a client of the servers behind the proxy', async ({ tabs }) => {
+test('the page of docs/reference/gateways.md is a client of the servers behind the proxy', async ({ tabs }) => {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-guide-'))
   const gateway = await Gateway.start({ listen: HERE, data })
   const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address], token: 'a-token' })

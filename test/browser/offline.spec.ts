@@ -5,7 +5,7 @@ import { expect, type Page, test } from './fixtures.ts'
 import { AWAKE, type Puppet, Puppets } from './puppets.ts'
 import { LogServer } from './server-vote.ts'
 
-const [OPEN, FORWARD] = blocksOf('test/browser/offline.spec.ts', 'docs/guides/offline.md', 2) as [string, string]
+const [OPEN, FORWARD] = blocksOf('test/browser/offline.spec.ts', 'docs/reference/offline.md', 2) as [string, string]
 
 let server: LogServer
 test.beforeEach(async () => {

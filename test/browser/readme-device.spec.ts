@@ -3,7 +3,7 @@ import { run } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
 import { test } from './servers.ts'
 
-const [job = ''] = blocksOf('test/browser/readme.spec.ts', 'README.md', 1)
+const [job = ''] = blocksOf('test/browser/readme.spec.ts', 'README.md', 2)
 const [twoLines = ''] = blocksOf('test/browser/readme-device.spec.ts', 'README.md', 1)
 
 test("the README's two lines add a device, which shares the job", { tag: '@story' }, async ({ browsers, servers }) => {

@@ -2,7 +2,7 @@ import { testExamples } from './examples.ts'
 
 testExamples(
   'recipes-guide.spec.ts',
-  'docs/guides/recipes.md',
+  'docs/reference/recipes.md',
   [
     ['1 exclusive'],
     ['page A', 'nobody'],

@@ -13,7 +13,7 @@ const secret = 'correct horse battery staple'
  */
 const [recovers = '', recoversLate = '', replacesLink = ''] = blocksOf(
   'test/browser/recover.spec.ts',
-  'docs/guides/disasters.md',
+  'docs/reference/disasters.md',
   3,
 )
 

@@ -6,11 +6,11 @@ import { HERE, test } from './servers.ts'
 
 const [example = '', changes = '', signsOut = ''] = blocksOf(
   'test/browser/security-guide.spec.ts',
-  'docs/guides/security.md',
+  'docs/reference/security.md',
   3,
 )
 
-test('the example of docs/guides/security.md: a wrong secret is refused', async ({ browsers, complaints }) => {
+test('the example of docs/reference/security.md: a wrong secret is refused', async ({ browsers, complaints }) => {
   const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, firstStart: true })
   const [page] = (await browsers(1)) as [Page]
   const address = `ws://127.0.0.1:${server.address.port}/`
@@ -20,7 +20,7 @@ test('the example of docs/guides/security.md: a wrong secret is refused', async 
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('the example of docs/guides/security.md: the last page asks before it deletes everything', async ({
+test('the example of docs/reference/security.md: the last page asks before it deletes everything', async ({
   browsers,
   complaints,
 }) => {
@@ -39,7 +39,7 @@ test('the example of docs/guides/security.md: the last page asks before it delet
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('the example of docs/guides/security.md: the data stays under a new secret', async ({ browsers, servers }) => {
+test('the example of docs/reference/security.md: the data stays under a new secret', async ({ browsers, servers }) => {
   const server = await SignalServer.start({ listen: HERE, keep: servers.folder, firstStart: true })
   const [page] = (await browsers(1)) as [Page]
   const program = changes.replace('wss://signal.example.org', `ws://127.0.0.1:${server.address.port}/`)

@@ -8,7 +8,7 @@ import { childrenOf, inspectAll, open, settled } from './in-page.ts'
 import { SECRET } from './secret.ts'
 
 /*
- * Rows of the table "Several devices" in docs/guides/disasters.md that need a browser.
+ * Rows of the table "Several devices" in docs/reference/disasters.md that need a browser.
  * test/unit/node/several-devices.isolated.slow.test.ts has the others.
  */
 

@@ -7,7 +7,7 @@ import { run } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 const [example = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/devices.md', 1)
-const [withTokens = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/hosting.md', 1)
+const [withTokens = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/reference/hosting.md', 1)
 
 const noteOf = (page: Page): Promise<string | null> =>
   page.evaluate(async () => {
@@ -63,7 +63,7 @@ test('the example of docs/guides/devices.md opens in one browser, and joins by i
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('the page of docs/guides/hosting.md uses a fresh token for each connection, and keeps it out of invitations', async ({
+test('the page of docs/reference/hosting.md uses a fresh token for each connection, and keeps it out of invitations', async ({
   browsers,
 }) => {
   const keep = mkdtempSync(join(tmpdir(), 'tabkeeper-tokens-'))

@@ -1,9 +1,8 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { transformSync } from 'rolldown/utils'
 import { WebSocketServer } from 'ws'
 import { blocksOf } from '../fixtures/documents.ts'
-import { run, start } from './examples.ts'
+import { run, start, withoutTypes } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open } from './in-page.ts'
 
@@ -12,9 +11,6 @@ const [TOKEN = '', CONNECTION = '', PAGES = '', HOT = ''] = blocksOf(
   'docs/guides/tabs.md',
   4,
 )
-
-const withoutTypes = (code: string): string =>
-  transformSync('example.ts', code).code.replace('"tabkeeper"', "'tabkeeper'")
 
 test('tabs without SharedWorker and WebRTC renew a token once, while another one closes', async ({ context, tabs }) => {
   await context.addInitScript('delete window.SharedWorker; delete window.RTCPeerConnection')

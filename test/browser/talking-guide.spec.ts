@@ -7,7 +7,7 @@ import { SECRET } from './secret.ts'
 
 const [room = '', cursors = '', offer = '', call = ''] = blocksOf(
   'test/browser/talking-guide.spec.ts',
-  'docs/guides/channels.md',
+  'docs/reference/channels.md',
   4,
 )
 

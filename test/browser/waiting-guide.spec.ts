@@ -1,3 +1,6 @@
 import { testExamples } from './examples.ts'
 
-testExamples('waiting-guide.spec.ts', 'docs/guides/troubleshooting.md', [['NoNode /nowhere not-applied', 'closed']])
+testExamples('waiting-guide.spec.ts', 'docs/guides/troubleshooting.md', [
+  ['NoNode /nowhere not-applied', 'closed'],
+  ['null'],
+])

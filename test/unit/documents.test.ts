@@ -65,7 +65,7 @@ test("every document is in the site's table of contents", () => {
   expect(below('docs', '.md').filter((path) => !listed.includes(path) && !/decisions\/\d/.test(path))).toEqual([])
 })
 
-test("every guide with a released example is on the site, or is forwarded to today's guide", () => {
+test("every guide with a released example is on the site, or is forwarded to today's page", () => {
   const released = RELEASES.flatMap((release) =>
     [...read(`test/fixtures/releases/${release}/examples.md`).matchAll(/^## docs\/guides\/(\S+)\.md$/gm)].map(
       ([, name = '']) => name,
@@ -73,11 +73,24 @@ test("every guide with a released example is on the site, or is forwarded to tod
   )
   expect(released).toContain('talking')
   const lost = [...released, ...Object.keys(MOVED_GUIDES)].filter((old) => {
-    const [name, anchor] = (MOVED_GUIDES[old] ?? old).split('#')
-    const guide = `docs/guides/${name}.md`
+    const [name, anchor] = (MOVED_GUIDES[old] ?? `guides/${old}`).split('#')
+    const guide = `docs/${name}.md`
     return !existsSync(join(top, guide)) || (anchor !== undefined && !anchorsOf(guide).includes(anchor))
   })
   expect(lost).toEqual([])
+})
+
+test('each guide has a program, and links to the next guide', () => {
+  const { Guides: guides = [] } = CONTENTS
+  expect(guides.toSorted()).toEqual(below('docs/guides', '.md').sort())
+  expect(guides.filter((guide) => codeBlocks(guide).length === 0)).toEqual([])
+  const next = guides.flatMap((guide) => /^Next: \[.*?\]\((.*?)\)/m.exec(read(guide))?.[1] ?? [])
+  expect(next.map((name) => `docs/guides/${name}`)).toEqual(guides.slice(1))
+})
+
+test('jobs.md has the section "Steps", which an error of released builds names', () => {
+  expect(anchorsOf('docs/guides/jobs.md')).toContain('steps')
+  expect(anchorsOf('docs/reference/jobs.md')).toContain('steps')
 })
 
 test('no @throws begins with a brace, after which API Extractor garbles the declarations', () => {
@@ -110,7 +123,7 @@ test('every rule that the simulator checks is in the table of docs/simulation.md
 })
 
 test('the page of errors has every code with its comment, and every class', () => {
-  const page = read('docs/guides/troubleshooting.md')
+  const page = read('docs/reference/errors.md')
   expect(page, 'npx tsx scripts/error-page.ts').toBe(errorPage(page))
   const errors = page.slice(page.indexOf('\n## Errors\n'))
   const rows = [...errors.matchAll(/^\| `(\w+)` \| ([^|]*) \| ([^|]*) \|$/gm)]

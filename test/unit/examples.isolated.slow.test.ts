@@ -52,7 +52,9 @@ function moduleOf(code: string): string {
   const given = Object.keys(GIVEN).filter(isGiven)
   const imports =
     /\bKeeper\./.test(code) && !/import \{ Keeper\b/.test(code) ? "import { Keeper } from 'tabkeeper'; " : ''
-  return `${imports}${given.map((name) => `declare const ${name}: ${GIVEN[name]}; `).join('')}export {}\n${code}`
+  const types =
+    code.includes('TasksOf<') && !code.includes('import ') ? "import type { TasksOf } from 'tabkeeper'; " : ''
+  return `${imports}${types}${given.map((name) => `declare const ${name}: ${GIVEN[name]}; `).join('')}export {}\n${code}`
 }
 
 test('every example of the README, the guides and the docstrings compiles as strict TypeScript', async () => {

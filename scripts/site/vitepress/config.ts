@@ -74,8 +74,12 @@ export default defineConfig({
       provider: 'local',
       options: {
         detailedView: true,
-        // The guides rank above the reference and the internals.
-        miniSearch: { searchOptions: { boostDocument: (id: string) => (id.includes('/guides/') ? 3 : 1) } },
+        // The guides and the reference rank above the generated API pages and the internals.
+        miniSearch: {
+          searchOptions: {
+            boostDocument: (id: string) => (id.includes('/guides/') || id.includes('/reference/') ? 3 : 1),
+          },
+        },
       },
     },
   },

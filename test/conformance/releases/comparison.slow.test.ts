@@ -26,7 +26,7 @@ test.each(FAMILY_NAMES)(`%s behave as on release ${LATEST_RELEASE}`, { timeout: 
 })
 
 test('each intended difference occurs, and has its row in the guide to upgrading', async () => {
-  const guide = readFileSync(new URL('../../../docs/guides/upgrading.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../../docs/reference/upgrading.md', import.meta.url), 'utf8')
   const rows = guide.split('\n').filter((line) => line.startsWith(`| ${manifest.version.split('.', 2).join('.')} |`))
   for (const { row, example: program, allows } of INTENDED) {
     expect(

@@ -14,7 +14,7 @@ interface Runs {
 }
 
 export interface Intended {
-  /** Words from the row of docs/guides/upgrading.md that announces the change. */
+  /** Words from the row of docs/reference/upgrading.md that announces the change. */
   readonly row: string
   /** A program that shows the difference, so that no entry outlives its reason. */
   readonly example: Program

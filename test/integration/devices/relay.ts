@@ -27,7 +27,7 @@ const SECRET = 'known-to-the-TURN-server-and-to-ours'
  */
 const [warns = '', configuration = '', makesCredentials = '', opens = ''] = blocksOf(
   'test/integration/devices/relay.ts',
-  'docs/guides/hosting.md',
+  'docs/reference/hosting.md',
   4,
 )
 

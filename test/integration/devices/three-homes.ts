@@ -16,7 +16,7 @@ export const HOMES = ['laptop', 'phone', 'guest'] as const
 
 /** Runs the hosting guide's first commands on the server, in this folder. */
 async function startAsInTheGuide(network: Network, origin: string, cwd: string): Promise<void> {
-  const block = codeBlocks('docs/guides/hosting.md').find(({ code }) => code.startsWith('npx tabkeeper init'))
+  const block = codeBlocks('docs/reference/hosting.md').find(({ code }) => code.startsWith('npx tabkeeper init'))
   const script = String(block?.code)
     .replaceAll('npx tabkeeper', `'${[process.execPath, ...CLI].join("' '")}'`)
     .replace('https://app.example.org', origin)

@@ -31,8 +31,8 @@ async function servesTheOutbox(address: string): Promise<void> {
 async function inAnApplication(install: string, folder: string): Promise<void> {
   mkdirSync(folder)
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'app', private: true, type: 'module' }))
-  const [signal = '', unit = '', image = '', admin = ''] = blocksOf(TEST, 'docs/guides/hosting.md', 4)
-  const [gateway = '', proxy = '', shell = ''] = blocksOf(TEST, 'docs/guides/gateways.md', 3)
+  const [signal = '', unit = '', image = '', admin = ''] = blocksOf(TEST, 'docs/reference/hosting.md', 4)
+  const [gateway = '', proxy = '', shell = ''] = blocksOf(TEST, 'docs/reference/gateways.md', 3)
   const [signalPort, gatewayPort, proxyPort] = await freePorts(3)
   const signalUrl = `ws://${HOST}:${signalPort}`
   const gatewayAddress = `${HOST}:${gatewayPort}`

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 
-const guide = readFileSync(new URL('../../../docs/guides/frameworks.md', import.meta.url), 'utf8')
+const guide = readFileSync(new URL('../../../docs/reference/frameworks.md', import.meta.url), 'utf8')
 
 /** The code in the guide about frameworks that is the first group of the pattern. */
 export function ofGuide(pattern: RegExp): string {

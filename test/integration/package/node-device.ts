@@ -63,7 +63,10 @@ async function describeResults(link: string): Promise<string[]> {
 }
 
 export async function checkNodeDevice(tarball: string, folder: string): Promise<void> {
-  const blocks = blocksOf('test/integration/package/node-device.ts', 'docs/guides/node-devices.md', 7)
+  const blocks = [
+    ...blocksOf('test/integration/package/node-device.ts', 'docs/guides/node-devices.md', 4),
+    ...blocksOf('test/integration/package/node-device.ts', 'docs/reference/node-devices.md', 3),
+  ]
   const [install = '', command = ''] = blocks.filter((block) => !block.startsWith('//'))
   const write = (name: string, content: string | Buffer): void => writeFileSync(join(folder, name), content)
   const shells: Shell[] = []

@@ -28,7 +28,7 @@ const refusal = async (url: string, route: string | null): Promise<Message> =>
 
 test('the Worker of the guide is the example, which the other tests run', () => {
   const example = readFileSync(new URL('../../../examples/cloudflare/worker.ts', import.meta.url), 'utf8')
-  expect(blocksOf('test/integration/servers/cloudflare.test.ts', 'docs/guides/hosting.md', 1)).toEqual([example])
+  expect(blocksOf('test/integration/servers/cloudflare.test.ts', 'docs/reference/hosting.md', 1)).toEqual([example])
 })
 
 test('the Worker refuses other origins, and tells pages why it refuses them', async () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort, Program } from './process.ts'
 
-const GUIDE = new URL('../../../docs/guides/hosting.md', import.meta.url)
+const GUIDE = new URL('../../../docs/reference/hosting.md', import.meta.url)
 
 export interface Balancer {
   readonly url: string

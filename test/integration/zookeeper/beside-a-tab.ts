@@ -16,7 +16,7 @@ import { folder, HOST } from './servers.ts'
 const SCRIPT = join(dirname(fileURLToPath(import.meta.url)), 'kazoo_beside_a_tab.py')
 const PATIENCE_MS = 30_000
 /** The guide's line of Python, with which kazoo asks for a lock of the pages. */
-const [LOCK = ''] = blocksOf('test/integration/zookeeper/beside-a-tab.ts', 'docs/guides/gateways.md', 1)
+const [LOCK = ''] = blocksOf('test/integration/zookeeper/beside-a-tab.ts', 'docs/reference/gateways.md', 1)
 
 /**
  * A browser tab and a kazoo client share an ensemble. The tab uses WebRTC, and kazoo the gateway

@@ -12,8 +12,8 @@ import { routeOf } from '../../../src/node/index.ts'
 import { blocksOf } from '../../fixtures/documents.ts'
 
 const TEST = 'test/unit/node/guide.isolated.slow.test.ts'
-const [gateway = '', both = ''] = blocksOf(TEST, 'docs/guides/gateways.md', 2)
-const [attached = ''] = blocksOf(TEST, 'docs/guides/hosting.md', 1)
+const [gateway = '', both = ''] = blocksOf(TEST, 'docs/reference/gateways.md', 2)
+const [attached = ''] = blocksOf(TEST, 'docs/reference/hosting.md', 1)
 
 /**
  * Runs a program in a process and a folder of its own. Calls `whilePrinted` with its first output,
@@ -36,12 +36,12 @@ async function runExample(program: string, whilePrinted: (line: string) => Promi
   }
 }
 
-test('the example of docs/guides/gateways.md starts a gateway and ends', () =>
+test('the example of docs/reference/gateways.md starts a gateway and ends', () =>
   runExample(gateway, async (line) => {
     expect(line).toMatch(/^ZooKeeper clients can connect to 127\.0\.0\.1:\d+\n$/)
   }))
 
-test('a member can join the combined signaling server and gateway of docs/guides/gateways.md', {
+test('a member can join the combined signaling server and gateway of docs/reference/gateways.md', {
   timeout: 90_000,
 }, async () => {
   const taken = createServer().listen(0, '127.0.0.1')
@@ -63,7 +63,7 @@ test('a member can join the combined signaling server and gateway of docs/guides
   })
 })
 
-test('the server of docs/guides/hosting.md accepts users only for their own ensemble', async () => {
+test('the server of docs/reference/hosting.md accepts users only for their own ensemble', async () => {
   const before = `
     import { createServer } from 'node:http'
     const httpServer = createServer().listen(0, '127.0.0.1', () => console.log(httpServer.address().port))

@@ -7,7 +7,7 @@ import { blocksOf } from '../../fixtures/documents.ts'
 
 test("systemd accepts the guide's unit without a warning", () => {
   expect(spawnSync('systemd-analyze', ['--version']).status, 'Install the Debian package systemd.').toBe(0)
-  const [unit = ''] = blocksOf('test/unit/node/service-unit.isolated.slow.test.ts', 'docs/guides/node-devices.md', 1)
+  const [unit = ''] = blocksOf('test/unit/node/service-unit.isolated.slow.test.ts', 'docs/reference/node-devices.md', 1)
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-test-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const path = join(folder, 'tabkeeper.service')

@@ -1,4 +1,4 @@
-// Rows of the table "Several devices" in docs/guides/disasters.md that need nothing of a browser.
+// Rows of the table "Several devices" in docs/reference/disasters.md that need nothing of a browser.
 // test/browser/several-devices.spec.ts has the others.
 import { randomBytes } from 'node:crypto'
 import { cpSync, renameSync, rmSync } from 'node:fs'

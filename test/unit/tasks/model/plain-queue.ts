@@ -1,4 +1,4 @@
-// A queue as docs/guides/tasks.md and jobs.md describe it. It is told of calls and runs, and lists
+// A queue as docs/reference/tasks.md and jobs.md describe it. It is told of calls and runs, and lists
 // those that the guides do not allow. It imports nothing, so it shares no mistake with `src`.
 
 /** An assignment may be this many milliseconds older than the start of its handler. */
