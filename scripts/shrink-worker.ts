@@ -82,8 +82,12 @@ export function withoutUnusedMethods(code: string, internal: readonly string[]):
   const unused = new Set(internal.filter((name) => !IMPLICITLY_CALLED.includes(name)))
   const methods: ESTree.MethodDefinition[] = []
   new Visitor({
-    MethodDefinition: (node) => void methods.push(node),
-    MemberExpression: ({ property }) => void unused.delete(nameOf(property)),
+    MethodDefinition(node) {
+      methods.push(node)
+    },
+    MemberExpression({ property }) {
+      unused.delete(nameOf(property))
+    },
   }).visit(parseSync('worker.js', code).program)
   let rest = code
   for (const { key, computed, start, end } of methods) {
