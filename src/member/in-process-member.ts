@@ -72,7 +72,7 @@ const NEVER_BEHIND = { lacksRecords: async () => false, takeRecords: async () =>
 const votingWith = (witness: Witness): VotingReplica => ({
   runWitness: async (end, roundTrip) => witness.start(end, roundTrip),
   nextWrite: async (stored, room) => witness.next(stored, room),
-  witnessHeard: async (asked, stored) => witness.heard(asked, stored),
+  witnessHeard: async (lastPassedCheck, lastStoredWrite) => witness.heard(lastPassedCheck, lastStoredWrite),
   endWitness: async (reason) => witness.end(reason),
 })
 

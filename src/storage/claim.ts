@@ -66,7 +66,7 @@ export interface ClaimOptions extends JournalOptions {
    * True if this browser held a log of `ensemble` a moment ago. If it has none now, the site's data
    * was deleted, and the claim rejects with `NoNode` instead of starting with an empty log.
    */
-  readonly known?: boolean
+  readonly mustBeStored?: boolean
   /**
    * If set, this browser's data of `ensemble` (the *parent*) is forked into a new ensemble. The
    * function builds the fork's first log from the parent's log, which only a `move` deletes.
@@ -142,7 +142,7 @@ export interface Claim {
  * Only then may the replica connect to others.
  *
  * Rejects with `Unsupported`, `StorageFailed`, `UpdateNeeded`, `NoNode` (`create` is `never` and
- * this browser knows no such ensemble, or the `known` log was deleted), `WrongSecret` (this browser
+ * this browser knows no such ensemble, or `mustBeStored` finds no log), `WrongSecret` (this browser
  * holds it under another secret) or `Aborted`. With `fork`, also with the errors of `chooseParent`.
  */
 export async function claimReplica(options: ClaimOptions): Promise<Claim> {
@@ -230,7 +230,11 @@ async function waitForTurn(locks: Locks, name: string, options: ClaimOptions): P
 async function claimInTurn(options: ClaimOptions, locks: Locks, databases: IDBFactory): Promise<Claim> {
   const browser = options.browser ?? (await browserId(databases, BROWSER_DATABASE))
   const { ensemble: named, name } = options
-  if (options.known === true && named !== undefined && (await storedReplicas(name, named, databases)).length === 0)
+  if (
+    options.mustBeStored === true &&
+    named !== undefined &&
+    (await storedReplicas(name, named, databases)).length === 0
+  )
     throw new KeeperError('NoNode', `this browser has deleted what it held of ${name}`)
   const local = await localIdentities(options, locks, databases)
   const known = await openKnown(local, options, locks, databases)

@@ -19,7 +19,7 @@ export type Start<E = Entered> = (options: Pick<StartOptions, 'create' | 'join' 
 /** What EnsembleFinder needs of a started replica, in a page or in Node. */
 export type Candidate = readonly [
   { terminate(): void; readonly replica: { discard(): Promise<void> } },
-  Pick<Started, 'ensemble' | 'founded' | 'unused'>,
+  Pick<Started, 'ensemble' | 'founded' | 'wasNeverWritten'>,
 ]
 
 // All times are in milliseconds.
@@ -112,9 +112,8 @@ export class EnsembleFinder<E extends Candidate> {
   async enter(): Promise<E> {
     const here = await this.#startHere()
     if (here === null) return this.#joinOrFound()
-    // `unused` means that nothing was ever written to the stored ensemble, so it may be discarded.
-    const [, { ensemble: own, unused }] = here
-    const chosen = unused ? await this.#ownOrOther(here) : own
+    const [, { ensemble: own, wasNeverWritten }] = here
+    const chosen = wasNeverWritten ? await this.#ownOrOther(here) : own
     if (chosen === own) return here
     await this.#discard(here)
     return chosen === null ? this.#joinOrFound() : this.#join(chosen)

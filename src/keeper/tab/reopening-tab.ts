@@ -53,7 +53,7 @@ export class ReopeningTab implements Backend {
   onrenewed: (() => void) | null = null
   /** Emits `failed` when the replica restarts because of its storage. */
   readonly #storage = new EventTarget()
-  readonly #open: (signal: AbortSignal, known: boolean) => Promise<Tab>
+  readonly #open: (signal: AbortSignal, mustBeStored: boolean) => Promise<Tab>
   readonly #notice: TabListener['notice']
   /** Aborts when the keeper closes. */
   readonly #over = new AbortController()
@@ -79,12 +79,12 @@ export class ReopeningTab implements Backend {
 
   /**
    * `open` starts a new replica of the same ensemble, and may wait for other tabs until `signal`
-   * aborts. With `known`, it rejects with `NoNode` if this browser no longer has the ensemble's
-   * data. `notice` is called if the replica has stopped permanently.
+   * aborts. With `mustBeStored`, it rejects with `NoNode` if this browser no longer has the
+   * ensemble's data. `notice` is called if the replica has stopped permanently.
    */
   constructor(
     tab: Tab,
-    open: (signal: AbortSignal, known: boolean) => Promise<Tab>,
+    open: (signal: AbortSignal, mustBeStored: boolean) => Promise<Tab>,
     notice: TabListener['notice'] = () => undefined,
   ) {
     this.#tab = tab
@@ -361,13 +361,11 @@ export class ReopeningTab implements Backend {
     this.#away = away
   }
 
-  /**
-   * Replaces the Tab, once the old worker has released its replica. `known` is passed to `open`.
-   */
-  async #start(known: boolean): Promise<void> {
+  /** Replaces the Tab, once the old worker has released its replica. */
+  async #start(mustBeStored: boolean): Promise<void> {
     await this.#tab.left
     if (this.#over.signal.aborted) return
-    const tab = await this.#open(this.#over.signal, known)
+    const tab = await this.#open(this.#over.signal, mustBeStored)
     tab.session = this.#tab.session
     this.#tab = tab
     this.#restartedAt = pageClock.now()

@@ -340,9 +340,9 @@ export class LogReplicator {
           this.#hasWitness = runs
         }
       },
-      witnessHeard: (asked, stored) => {
-        if (stored !== undefined) vote.refused(null)
-        return vote.witnessHeard(asked, stored)
+      witnessHeard: (lastPassedCheck, lastStoredWrite) => {
+        if (lastStoredWrite !== undefined) vote.refused(null)
+        return vote.witnessHeard(lastPassedCheck, lastStoredWrite)
       },
       endWitness: (reason) =>
         vote.endWitness(reason).finally(() => {

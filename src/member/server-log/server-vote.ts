@@ -22,11 +22,10 @@ export interface VotingReplica {
    */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**
-   * Reports that the writes up to the number `stored` are complete. The witness also makes numbered
-   * checks that this page still holds the log's lease; those up to the number `asked` have
-   * succeeded. Returns the number of the newest check, which may still be pending.
+   * Reports the server's acknowledgments. Returns the number of the witness's newest check of the
+   * log's lease, which may still be pending.
    */
-  witnessHeard(asked: number, stored?: number): Promise<number>
+  witnessHeard(lastPassedCheck: number, lastStoredWrite?: number): Promise<number>
   endWitness(reason: string): Promise<unknown>
 }
 
@@ -66,7 +65,8 @@ export async function voteWith(
       const { number, record } = write
       end = record?.end ?? end
       // A write without a record only checks that this page still has the lease.
-      const stored = record === null ? log.hold() : log.append(record, (asked) => replica.witnessHeard(asked))
+      const stored =
+        record === null ? log.hold() : log.append(record, (lastPassedCheck) => replica.witnessHeard(lastPassedCheck))
       // Acknowledge the writes in order.
       const done = Promise.all([stored, inFlight.at(-1)]).then(() => replica.witnessHeard(0, number))
       done.catch((error: unknown) => voting.end(error))

@@ -61,7 +61,7 @@ export async function enterFolder(
     const terminate = (): void => void log.close().catch(swallow())
     return [
       { log, recovered, terminate, replica: { discard } },
-      { ensemble, founded, unused: isUnused(recovered) },
+      { ensemble, founded, wasNeverWritten: isUnused(recovered) },
     ]
   }
   const { create, join } = options

@@ -128,13 +128,10 @@ export class Witness {
    * ReplicaService.witnessHeard.
    *
    * The witness waits for the server in two ways, which are numbered separately: for its writes,
-   * and for its checks that no other page has taken it over (`WitnessLog.confirm`). This call
-   * completes the writes up to the number `stored`, and the checks up to the number `asked`. It
-   * returns the number of the newest check, which may still be pending, so that the caller can pass
-   * it as `asked` after the server's next answer.
+   * and for its checks that no other page has taken it over (`WitnessLog.confirm`).
    */
-  heard(asked: number, stored?: number): number {
-    return this.#run?.log.heard(asked, stored) ?? 0
+  heard(lastPassedCheck: number, lastStoredWrite?: number): number {
+    return this.#run?.log.heard(lastPassedCheck, lastStoredWrite) ?? 0
   }
 
   /**

@@ -22,11 +22,8 @@ export interface StartOptions {
   readonly create: 'auto' | 'always' | 'never'
   /** Join the ensemble with this id. Others with the same name are ignored, and none is created. */
   readonly join?: EnsembleId
-  /**
-   * True if the page has just seen that this browser stores the ensemble `join`. If that data is
-   * gone now, `start` rejects with `NoNode`.
-   */
-  readonly known?: boolean
+  /** Makes `start` reject with `NoNode` if this browser no longer stores the ensemble `join`. */
+  readonly mustBeStored?: boolean
   /** Instead of joining the ensemble `join`, create a new one from this browser's copy of it. */
   readonly fork?: boolean
   /**
@@ -56,12 +53,10 @@ export interface StartOptions {
    * the table TIMES.
    */
   readonly handoverAfterHidden?: number
-  /**
-   * The 32-byte key by which both ends of a link prove that they know the secret. For an ensemble
-   * without a secret, pass null if members may be in other browsers, and omit it if all are in this
-   * browser.
-   */
-  readonly linkKey?: Uint8Array | null
+  /** True if members may be in other browsers. */
+  readonly acrossBrowsers?: boolean
+  /** The 32-byte key by which both ends of a link prove that they know the secret, if there is one. */
+  readonly linkKey?: Uint8Array | undefined
   /**
    * Sessions of earlier pages of this browser, in any ensemble. A page holds a Web Lock for its
    * session while it lives. Sessions of this ensemble whose lock is free are closed before the
@@ -90,12 +85,8 @@ export interface Started {
   readonly founded: boolean
   /** The log is empty: this replica has received nothing from its ensemble yet. */
   readonly empty: boolean
-  /**
-   * True if nothing was written in this ensemble yet, so that the page may drop it for another one
-   * with the same name. This is known if this replica is the only voter or, if its log is empty,
-   * from the log of another tab of this browser. False if unknown.
-   */
-  readonly unused: boolean
+  /** If true, the page may drop this ensemble for another one with the same name. False in doubt. */
+  readonly wasNeverWritten: boolean
   /** The ensemble that this one was forked from. Only the replica that made the fork knows it. */
   readonly forkedFrom: Ancestry | null
   /**
@@ -189,16 +180,11 @@ export interface ReplicaService extends ServerLogReplica {
    */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**
-   * Reports the server's acknowledgments to the witness. All writes up to the number `stored` are
-   * complete.
-   *
-   * The witness also makes numbered checks that this page still has the log's write lease. This
-   * method returns the number of the latest check, and `asked` reports that the checks up to that
-   * number have succeeded. The page calls it after each stored block of a long record, with the
-   * number that it got before it sent the block (initially 0). So a check need not wait for the
-   * whole record.
+   * Reports the server's acknowledgments to the witness, and returns the number of the witness's
+   * latest check of the log's write lease. The page passes that number back once the next block is
+   * stored, so that a check need not wait for all of a long record.
    */
-  witnessHeard(asked: number, stored?: number): Promise<number>
+  witnessHeard(lastPassedCheck: number, lastStoredWrite?: number): Promise<number>
   /** Ends the witness, because the connection to its server has closed or another page runs it. */
   endWitness(reason: string): Promise<void>
   inspect(): Promise<ReplicaState & { readonly held: HeldFiles }>

@@ -166,8 +166,8 @@ export class Service implements ReplicaService {
     return this.#running.witness.next(stored, room)
   }
 
-  async witnessHeard(asked: number, stored?: number): Promise<number> {
-    return this.#running.witness.heard(asked, stored)
+  async witnessHeard(lastPassedCheck: number, lastStoredWrite?: number): Promise<number> {
+    return this.#running.witness.heard(lastPassedCheck, lastStoredWrite)
   }
 
   async endWitness(reason: string): Promise<void> {
@@ -295,7 +295,7 @@ export class Service implements ReplicaService {
       server,
       platform,
       listener: this.#listener(),
-      isLocal: options.linkKey === undefined,
+      isLocal: !options.acrossBrowsers,
       browser,
       voters: options.voters,
       keepVote: options.keepVote === true,
@@ -443,7 +443,7 @@ export class Service implements ReplicaService {
       lock,
       founded: claim.founded,
       empty,
-      unused: claim.joinsUnused || isUnused(recovered),
+      wasNeverWritten: claim.joinsUnused || isUnused(recovered),
       forkedFrom: recovered.forkedFrom ?? null,
       endedSessions: former.map(({ lock }) => lock),
     }

@@ -60,7 +60,7 @@ function page(
   const line = servers(by)
   const calls: string[] = []
   const notices: KeeperEvents['notice'][] = []
-  const disk = { ensemble: null as EnsembleId | null, unused: false, empty: false, barred: false, held: 0 }
+  const disk = { ensemble: null as EnsembleId | null, wasNeverWritten: false, empty: false, barred: false, held: 0 }
   const own = Array.from({ length: 32 }, () => Math.floor(Math.random() * 16).toString(16)).join('') as EnsembleId
   const setup: SignalingSetup = {
     name: 'e',
@@ -94,7 +94,7 @@ function page(
     const founded = join === undefined && disk.ensemble === null
     disk.ensemble = join ?? disk.ensemble ?? own
     const replica = 5 as ReplicaId
-    const { ensemble, unused } = disk
+    const { ensemble, wasNeverWritten } = disk
     return [
       host,
       {
@@ -105,7 +105,7 @@ function page(
         lock: 'l',
         founded,
         empty: join !== undefined || disk.empty,
-        unused,
+        wasNeverWritten,
         forkedFrom: null,
         endedSessions: [],
       },
@@ -258,7 +258,7 @@ describe('a page that has a replica', () => {
     const others = servers(by)
     await expect.poll(() => others.confirm('another topic', null, theirs)).toEqual({ kind: 'confirmed' })
     const one = page(by)
-    Object.assign(one.disk, { ensemble: one.own, unused: true })
+    Object.assign(one.disk, { ensemble: one.own, wasNeverWritten: true })
     expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     expect(one.calls).toEqual(['never'])
   })
@@ -266,7 +266,7 @@ describe('a page that has a replica', () => {
   it('ends its worker if its signal aborts while it looks for another ensemble', async () => {
     const giveUp = new AbortController()
     const one = page(await server(), { signal: giveUp.signal })
-    Object.assign(one.disk, { ensemble: one.own, unused: true })
+    Object.assign(one.disk, { ensemble: one.own, wasNeverWritten: true })
     const entering = one.joinEnsemble()
     entering.catch(() => undefined)
     await expect.poll(() => one.calls).toEqual(['never'])
@@ -288,11 +288,11 @@ describe('a page that has a replica', () => {
     const by = await server()
     await member(by, theirs)
     const one = page(by)
-    Object.assign(one.disk, { ensemble: one.own, unused: true })
+    Object.assign(one.disk, { ensemble: one.own, wasNeverWritten: true })
     expect((await one.joinEnsemble())[1].ensemble).toBe(theirs)
     expect(one.calls).toEqual(['never', 'discard', 'terminate', 'join'])
     const two = page(by)
-    Object.assign(two.disk, { ensemble: two.own, unused: true })
+    Object.assign(two.disk, { ensemble: two.own, wasNeverWritten: true })
     await member(by, two.own, 300)
     expect((await two.joinEnsemble())[1].ensemble).toBe(two.own)
     expect(two.calls).toEqual(['never'])
@@ -312,7 +312,7 @@ describe('a page that has a replica', () => {
   it('discards it if nothing was written to it and another ensemble answers', async () => {
     const by = await server()
     const one = page(by)
-    Object.assign(one.disk, { ensemble: one.own, unused: true })
+    Object.assign(one.disk, { ensemble: one.own, wasNeverWritten: true })
     expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     await member(by, theirs)
     expect((await one.joinEnsemble())[1].ensemble).toBe(theirs)
@@ -327,7 +327,7 @@ describe('a page that ended while creating an ensemble, before its grant was con
     await expect.poll(() => founder.mayFound('t', '2'.repeat(32))).toMatchObject({ kind: 'granted' })
     expect(await founder.confirm('t', '2'.repeat(32), theirs)).toEqual({ kind: 'confirmed' })
     const one = page(by)
-    Object.assign(one.disk, { ensemble: one.own, unused: true })
+    Object.assign(one.disk, { ensemble: one.own, wasNeverWritten: true })
     const entering = one.joinEnsemble()
     await expect.poll(() => one.notices, { timeout: 9000 }).toMatchObject([{ code: 'FounderNeeded' }])
     await member(by, theirs)

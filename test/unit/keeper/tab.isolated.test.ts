@@ -68,7 +68,7 @@ function pageOf(
     lock: 'l',
     founded: true,
     empty: more.empty === true,
-    unused: true,
+    wasNeverWritten: true,
     forkedFrom: null,
     endedSessions: [],
   }

@@ -24,8 +24,8 @@ async function worker(here: ReturnType<typeof browser>, join: Parameters<Service
   })
   const service = answering(
     new Service({
-      claim: async ({ join: ensemble, known = false }) => {
-        const claim = await here.claim({ known, ...(ensemble === undefined ? {} : { ensemble }) })
+      claim: async ({ join: ensemble, mustBeStored = false }) => {
+        const claim = await here.claim({ mustBeStored, ...(ensemble === undefined ? {} : { ensemble }) })
         return { ...claim, lock: 'its lock' }
       },
       adopt: async () => null,
@@ -65,7 +65,7 @@ it('a replica reports that the browser closed its database, and the next worker 
   closeDatabases()
   expect(await ended).toMatchObject({ mayRestart: true, error: { code: 'StorageFailed' } })
   await service.close()
-  const next = await worker(here, { ...first, create: 'never', join: started.value.ensemble, known: true })
+  const next = await worker(here, { ...first, create: 'never', join: started.value.ensemble, mustBeStored: true })
   expect(next.started).toMatchObject({ ok: true, value: { replica: started.value.replica } })
   await next.service.close()
   hangUp()
@@ -104,7 +104,7 @@ it('the next worker of the page does not start an empty replica if the browser h
   await ended
   await service.close()
   for (const { name = '' } of await here.databases.databases()) here.databases.deleteDatabase(name)
-  const next = await worker(here, { ...first, create: 'never', join: started.value.ensemble, known: true })
+  const next = await worker(here, { ...first, create: 'never', join: started.value.ensemble, mustBeStored: true })
   expect(next.started).toMatchObject({ ok: false, error: { code: 'NoNode' } })
   expect(await storedReplicas('shop', started.value.ensemble, here.databases)).toEqual([] as ReplicaId[])
   hangUp()

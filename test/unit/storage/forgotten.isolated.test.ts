@@ -15,7 +15,7 @@ test.each(['running', 'free'])('no page opens a forgotten log that is %s, or its
 
   expect(await storedCopies(databases, 'shop', ensemble)).toEqual([])
   expect(await claimIdentity({ name: 'shop', databases, locks, demandReadable }, recovered)).toBeNull()
-  await expect(claim({ ensemble, known: true })).rejects.toMatchObject({ code: 'NoNode' })
+  await expect(claim({ ensemble, mustBeStored: true })).rejects.toMatchObject({ code: 'NoNode' })
   expect((await claim()).founded).toBe(true)
   const invited = await claim({ ensemble })
   expect(invited.recovered.replica).not.toBe(replica)
