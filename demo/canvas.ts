@@ -62,6 +62,7 @@ export class Canvas {
 
   /** Whether each tile shows by its colour which member computed it. */
   set tinted(tinted: boolean) {
+    if (tinted === this.#tinted) return
     this.#tinted = tinted
     for (const tile of this.#done.keys()) this.#paint(tile)
   }
@@ -142,9 +143,14 @@ export class Canvas {
       this.#ramps.set(tint, colours)
     }
     const pixels = this.#context.createImageData(TILE, TILE)
-    bytes.forEach((byte, i) => {
-      pixels.data.set([...(colours[byte] ?? DARK), 255], i * 4)
-    })
+    const { data } = pixels
+    for (let i = 0; i < bytes.length; i++) {
+      const colour = colours[bytes[i] ?? 0] ?? DARK
+      data[4 * i] = colour[0]
+      data[4 * i + 1] = colour[1]
+      data[4 * i + 2] = colour[2]
+      data[4 * i + 3] = 255
+    }
     this.#context.putImageData(pixels, x, y)
   }
 }

@@ -22,6 +22,7 @@ export class DevicesPanel {
   #own = ''
   /** The ids of the connected guests. */
   #guests: readonly string[] = []
+  #drawn = ''
 
   constructor(list: HTMLElement, roster: Roster) {
     this.#list = list
@@ -67,6 +68,9 @@ export class DevicesPanel {
     }
     for (const id of this.#guests) entry(id, true, false).isHere = true
     for (const { id, isGuest } of makers) entry(id, isGuest, false).tiles++
+    const key = JSON.stringify([...devices.values()])
+    if (key === this.#drawn) return
+    this.#drawn = key
     this.#list.replaceChildren(...[...devices.values()].map((device) => row(device, makers.length)))
   }
 }

@@ -28,6 +28,11 @@ export const svg = <K extends keyof SVGElementTagNameMap>(
   ...children: (Node | string)[]
 ): SVGElementTagNameMap[K] => fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children)
 
+/** Sets an element's text if it differs. Setting the same text again would cost a repaint. */
+export function setText(element: Element, text: string): void {
+  if (element.textContent !== text) element.textContent = text
+}
+
 /** Calls `act` when a button is pressed, and `failed` with the error if that fails. */
 export function onPress(button: HTMLButtonElement, act: () => Promise<void> | void, failed: (error: unknown) => void) {
   button.addEventListener('click', () => {

@@ -7,11 +7,14 @@ export interface Status {
   /** The index of its letter: 0 is A. */
   readonly name: number
   readonly home: Home
+  readonly ensemble: string
   readonly replica: number
   readonly role: Inspection['role']
   readonly leader: number | null
   readonly epoch: number
-  readonly zxid: string
+  /** The zxids of the last log entry that is on its disk, and of the last committed one. */
+  readonly stored: string
+  readonly committed: string
   readonly voters: readonly number[]
   readonly links: readonly number[]
 }
@@ -21,6 +24,7 @@ export type Gossip =
   | { readonly kind: 'began'; readonly run: string; readonly tile: number; readonly name: number }
   | { readonly kind: 'kill'; readonly replica: number }
   | { readonly kind: 'killed'; readonly replica: number }
+  | { readonly kind: 'restarting' | 'restarted' }
 
 /**
  * Messages outside the ensemble, for what the pages show and for the buttons that kill: all pages

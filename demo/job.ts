@@ -1,6 +1,6 @@
 import type { DoneBy, JobResult } from '../src/index.ts'
 import type { Canvas } from './canvas.ts'
-import { byId } from './dom.ts'
+import { byId, setText } from './dom.ts'
 import type { Gossip } from './gossip.ts'
 import { TILES } from './mandelbrot.ts'
 import { hexOf, letter } from './names.ts'
@@ -43,6 +43,7 @@ export class JobPanel implements RunListener {
   constructor(canvas: Canvas, listener: JobListener) {
     this.#canvas = canvas
     this.#listener = listener
+    this.#bar.max = TILES
     setInterval(() => this.#write(), 250)
   }
 
@@ -141,12 +142,10 @@ export class JobPanel implements RunListener {
   }
 
   #write(): void {
-    this.#bar.value = this.#done.size
-    this.#bar.max = TILES
+    if (this.#bar.value !== this.#done.size) this.#bar.value = this.#done.size
     const seconds = this.#seconds()
     const count = this.complete ? `All ${TILES} tiles` : `${this.#done.size} of ${TILES} tiles`
     const words = seconds === null ? count : `${count} in ${seconds.toFixed(1)} s`
-    this.#text.textContent = this.#run === null ? 'Starting…' : words
-    this.#bar.textContent = words
+    setText(this.#text, this.#run === null ? 'Starting…' : words)
   }
 }

@@ -2,6 +2,7 @@ import { KeeperError, type Labels } from '../src/index.ts'
 import { Canvas } from './canvas.ts'
 import { DevicesPanel } from './devices.ts'
 import { byId, h, onPress, saying } from './dom.ts'
+import { Failover } from './failover.ts'
 import { showFailure } from './failure.ts'
 import { Frames } from './frames.ts'
 import { GossipChannel, type Status } from './gossip.ts'
@@ -16,9 +17,10 @@ import { letter } from './names.ts'
 import { Narrator } from './narrator.ts'
 import { invited, pageAddress, signalServer } from './open-keeper.ts'
 import { Outcome } from './outcome.ts'
-import { type MemberSession, OwnMember } from './own-member.ts'
+import { OwnMember } from './own-member.ts'
 import { acceptPhotos, readPhoto } from './photo.ts'
 import { race } from './race.ts'
+import { Restart, takeRestartReason } from './restart.ts'
 import { Ring } from './ring.ts'
 import { Roster } from './roster.ts'
 import { followRuns, isRunning, startRun } from './run.ts'
@@ -36,7 +38,10 @@ const BETWEEN_SESSIONS: readonly string[] = ['ConnectionLoss', 'SessionExpired',
 const REPLACED_AFTER = 2500
 /** Milliseconds for which "Kill the leader" waits until there is one. */
 const LEADER_WITHIN = 15_000
+/** Milliseconds for which the first picture waits for the members in frames. */
+const FRAMES_WITHIN = 30_000
 
+const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 50))
 const chosenSamples = (): number => Number(byId('samples', HTMLSelectElement).value)
 
 /**
@@ -85,11 +90,18 @@ export function runPage(): void {
   let isRacing = false
   /** The page causes no election before the visitor has killed a member. */
   let hasKilled = false
+  /** Has this page started a picture? */
+  let hasStarted = false
   const handover = new Handover()
+  const failover = new Failover(byId('failover', HTMLElement))
+  const restart = new Restart(gossip)
 
   const ownMember = new OwnMember('page', gossip, {
     opened(session) {
       pill('connected', 'connected')
+      restart.cancel()
+      const reason = takeRestartReason()
+      if (reason !== null) byId('restarted', HTMLElement).textContent = reason
       inside.attach(session)
       const killHere = (replica: number): void => gossip.say({ kind: 'kill', replica })
       const follow = [roster.attach(session), followRuns(session, job), followKills(session, killHere)]
@@ -99,7 +111,7 @@ export function runPage(): void {
         draw()
       })
       Promise.all([...follow, guests, signalServer === null ? null : serveGuests(session.keeper)]).catch(failed)
-      if (!begun) begin(session).catch(failed)
+      if (!begun) begin().catch(failed)
       begun = true
     },
     inspected(status) {
@@ -114,8 +126,12 @@ export function runPage(): void {
       story.state(change)
     },
     notice({ code, message }) {
-      if (code === 'NoQuorum' || code === 'FounderNeeded') story.say(waitingFor())
-      else if (code === 'EnsembleMismatch' || code === 'StorageFailed') story.say(message)
+      if (restart.isUnderWay) return
+      if (code === 'NoQuorum' || code === 'FounderNeeded') {
+        story.say(waitingFor())
+        // A session expires without a quorum, and then this page opens again.
+        if (ownMember.session === null) restart.schedule()
+      } else if (code === 'EnsembleMismatch' || code === 'StorageFailed') story.say(message)
     },
     lost(retryIn) {
       view = null
@@ -123,25 +139,26 @@ export function runPage(): void {
       story.rejoining(retryIn)
       draw()
     },
-    failed: showFailure,
+    failed(error) {
+      if (restart.isUnderWay) return
+      restart.cancel()
+      showFailure(error)
+    },
   })
 
-  /**
-   * If this page starts a picture, its frames join when a tile of it is done; else
-   * immediately.
-   */
-  async function begin(session: MemberSession): Promise<void> {
-    try {
-      if (options.get('auto') === '0') return
-      if (!(await isRunning(session))) await job.reach(await start(), 1)
-    } finally {
-      for (let i = 0; i < embedded; i++) frames.add()
-    }
+  /** Adds the frames, and starts the first picture when they can paint it too. */
+  async function begin(): Promise<void> {
+    for (let i = 0; i < embedded; i++) frames.add()
+    if (options.get('auto') === '0') return
+    const haveJoined = (): boolean => frames.replicas.filter((replica) => roster.has(replica)).length >= embedded
+    const until = performance.now() + FRAMES_WITHIN
+    while (ownMember.session === null || (!haveJoined() && performance.now() < until)) await pause()
+    if (!(await isRunning(ownMember.session)) && !hasStarted) await start()
   }
 
   function waitingFor(): string {
     if (invited && !begun) return 'Waiting for the device that invited you: is its page still open?'
-    return 'Waiting for the members that are away: open this page there again.'
+    return 'Waiting for the members that are away. If they stay away, the demo starts again.'
   }
 
   function draw(): void {
@@ -149,7 +166,8 @@ export function runPage(): void {
     const seen = session === null ? roster.latest : view
     if (seen !== null) story.seen(seen)
     ring.draw(seen, session?.replica ?? null)
-    members.draw(seen, session, job.tiles)
+    members.draw(session, job.tiles)
+    failover.draw(roster.members)
     leaderButton.disabled = roster.members.length < 2 || isKilling
     byId('dare', HTMLElement).style.visibility = roster.members.length < 2 ? 'hidden' : ''
     devices.draw(job.finished)
@@ -194,7 +212,7 @@ export function runPage(): void {
     for (const until = performance.now() + LEADER_WITHIN; performance.now() < until; ) {
       const leader = (view ?? roster.latest)?.leader
       if (leader != null && roster.has(leader)) return leader
-      await new Promise((resolve) => setTimeout(resolve, 50))
+      await pause()
     }
     throw new Error('No member leads just now, so there is none to kill.')
   }
@@ -204,6 +222,7 @@ export function runPage(): void {
     const name = roster.nameOf(replica)
     story.killed(replica, name === null ? 0 : job.inHand(name), job.complete)
     if (name !== null) job.gone(name)
+    failover.killed(replica, roster.members)
     roster.drop(replica)
     draw()
   }
@@ -212,6 +231,7 @@ export function runPage(): void {
   async function start(photo: Blob | null = null, requires: Labels = {}, samples = chosenSamples()): Promise<string> {
     const { session } = ownMember
     if (session === null) throw new Error('Wait until this page has joined the others.')
+    hasStarted = true
     tint(true)
     return startRun(session, { samples, photo }, requires)
   }
@@ -243,8 +263,7 @@ export function runPage(): void {
 
   gossip.listen((message) => {
     job.heard(message)
-    // Without a replica of its own, this page shows the ensemble as other members report it.
-    if (message.kind === 'status' && ownMember.session === null) draw()
+    if (message.kind === 'status') draw()
     if (message.kind === 'killed') wasKilled(message.replica)
     if (message.kind !== 'kill') return
     const own = ownMember.session?.replica === message.replica

@@ -1,12 +1,25 @@
-import { h, plural } from './dom.ts'
+import { h, plural, setText } from './dom.ts'
 import type { Status } from './gossip.ts'
 import { TILES } from './mandelbrot.ts'
 import { colourOf, GUEST, letter } from './names.ts'
 import type { MemberHere, Roster } from './roster.ts'
 
+const LOG_FIELDS = ['epoch', 'stored', 'committed'] as const
+
+const ROLES: Readonly<Record<Status['role'], string>> = {
+  starting: 'Starting',
+  looking: 'Electing',
+  leading: 'Leader',
+  following: 'Follower',
+  observing: 'Observer',
+  stopped: 'Stopped',
+}
+
 interface Row {
   readonly item: HTMLLIElement
+  readonly role: HTMLElement
   readonly where: HTMLElement
+  readonly log: Readonly<Record<(typeof LOG_FIELDS)[number], HTMLElement>>
   readonly count: HTMLElement
   readonly kill: HTMLButtonElement
 }
@@ -17,7 +30,7 @@ export interface Own {
   readonly browser: string
 }
 
-/** The members as a list: their part in the picture, and a button to kill each. */
+/** The members as a list: each one's replica, its part in the picture, and a button to kill it. */
 export class MembersPanel {
   readonly #list: HTMLElement
   readonly #roster: Roster
@@ -35,7 +48,7 @@ export class MembersPanel {
    * Shows the members. `tiles`: how many each has computed, by the index of its letter. The rows
    * are kept, so that the focus stays where it is.
    */
-  draw(view: Status | null, own: Own | null, tiles: ReadonlyMap<number, number>): void {
+  draw(own: Own | null, tiles: ReadonlyMap<number, number>): void {
     const members = new Map(this.#roster.members.map((member) => [member.name, member]))
     const names = [...new Set([...members.keys(), ...tiles.keys()])]
       .filter((name) => name !== GUEST)
@@ -51,8 +64,11 @@ export class MembersPanel {
       const count = tiles.get(name) ?? 0
       row.item.classList.toggle('gone', member === undefined)
       row.item.style.setProperty('--part', `${(count / TILES) * 100}%`)
-      row.where.textContent = member === undefined ? 'gone' : whereIs(member, view, own)
-      row.count.textContent = plural(count, 'tile')
+      setText(row.role, member === undefined ? 'Gone' : member.status === null ? 'Member' : ROLES[member.status.role])
+      setText(row.where, member === undefined ? '' : placeOf(member, own))
+      setText(row.count, plural(count, 'tile'))
+      // A member that is gone keeps its last numbers, so visitors see it fall behind.
+      if (member?.status) for (const field of LOG_FIELDS) setText(row.log[field], String(member.status[field]))
       row.kill.hidden = member === undefined
       if (this.#list.children[i] !== row.item) this.#list.insertBefore(row.item, this.#list.children[i] ?? null)
     })
@@ -61,6 +77,9 @@ export class MembersPanel {
 
   #make(name: number): Row {
     const who = letter(name)
+    const role = h('b', { class: 'role' })
+    const log = { epoch: h('b', {}, '–'), stored: h('b', {}, '–'), committed: h('b', {}, '–') }
+    const fields = LOG_FIELDS.map((field) => h('span', { class: field }, `${field} `, log[field]))
     const where = h('span', { class: 'where' })
     const count = h('span', { class: 'count' })
     const kill = h('button', { type: 'button', class: 'quiet', 'aria-label': `Kill ${who}` }, 'Kill')
@@ -70,16 +89,13 @@ export class MembersPanel {
     })
     const chip = h('b', { class: 'chip' }, who)
     const meter = h('span', { class: 'meter' })
-    const item = h('li', { style: `--tint: ${colourOf(name)}` }, chip, where, meter, count, kill)
-    const row = { item, where, count, kill }
+    const title = h('span', {}, role, ' ', where)
+    const position = h('span', { class: 'position' }, ...fields)
+    const item = h('li', { style: `--tint: ${colourOf(name)}` }, chip, title, count, kill, position, meter)
+    const row = { item, role, where, log, count, kill }
     this.#rows.set(name, row)
     return row
   }
-}
-
-function whereIs(member: MemberHere, view: Status | null, own: Own | null): string {
-  const place = placeOf(member, own)
-  return view?.leader === member.replica ? `${place}, leads` : place
 }
 
 function placeOf({ replica, home, browser, phone }: MemberHere, own: Own | null): string {

@@ -42,6 +42,17 @@ interface OwnEnsemble {
 }
 
 const KEY = 'tabkeeper-demo'
+/** The ensemble's name if there is no signaling server. */
+const LOCAL = 'demo'
+
+/** Returns the name of this browser's own ensemble, or null if it has none yet. */
+export const ownEnsembleName = (): string | null =>
+  signalServer === null ? LOCAL : (localStorage.getItem(KEY)?.split(' ')[0] ?? null)
+
+/** Makes the next page generate a new name and secret. */
+export function dropOwnEnsemble(): void {
+  if (signalServer !== null) localStorage.removeItem(KEY)
+}
 
 /** Each browser has an ensemble of its own, which all its tabs and frames find. */
 async function ownEnsemble(): Promise<OwnEnsemble> {
@@ -61,7 +72,7 @@ async function ownEnsemble(): Promise<OwnEnsemble> {
 /** Opens a keeper: in the ensemble that the invitation names, otherwise in the browser's own. */
 export async function openKeeper(options: Pick<KeeperOpenOptions, 'worker' | 'onNotice'>): Promise<Keeper> {
   if (invited) return Keeper.join(location.href, { ...options, ...signaling })
-  if (signalServer === null || !isSecureContext) return Keeper.open({ ...options, ensemble: 'demo' })
+  if (signalServer === null || !isSecureContext) return Keeper.open({ ...options, ensemble: LOCAL })
   const { ensemble, secret, isNew } = await ownEnsemble()
   return Keeper.open({ ...options, ...signaling, ensemble, secret, create: isNew ? 'always' : 'auto' })
 }

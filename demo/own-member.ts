@@ -6,6 +6,8 @@ import { invited, isPhone, openKeeper } from './open-keeper.ts'
 import { help } from './work.ts'
 
 export const GROUP = 'demo'
+/** The channel on which each member shares its status with other browsers. */
+export const STATUSES = 'statuses'
 
 /** What this page has while its session lasts. */
 export interface MemberSession {
@@ -46,6 +48,9 @@ const FINAL: readonly string[] = [
 const REPORT_EVERY = 400
 /** Milliseconds after which a page whose session has ended joins again. */
 const REJOIN_AFTER = 2500
+
+/** Converts a zxid from the library's hexadecimal `epoch:counter`. */
+const inDecimal = (zxid: string): string => zxid.replace(/\w+/g, (hex) => String(Number.parseInt(hex, 16)))
 
 /** One member: it joins the ensemble, joins again when its session was lost, and computes tiles. */
 export class OwnMember {
@@ -119,7 +124,8 @@ export class OwnMember {
       const painter = calculator.painter(name, { tab: name, device: browser }, (run, tile) =>
         this.#gossip.say({ kind: 'began', run, tile, name }),
       )
-      const registered = Promise.all([help(keeper, painter), keeper.membership(GROUP).join(member)])
+      // A member is listed only once it can paint.
+      const registered = help(keeper, painter).then(() => keeper.membership(GROUP).join(member))
       this.#session = session
       this.#reportStatus(session)
       this.#listener.opened?.(session)
@@ -134,6 +140,8 @@ export class OwnMember {
 
   #reportStatus(session: MemberSession): void {
     const { keeper, name, replica, signal } = session
+    const channel = keeper.channel<never, Status>(STATUSES)
+    let shared = ''
     let asking = false
     const report = async (): Promise<void> => {
       if (asking || signal.aborted) return
@@ -143,17 +151,22 @@ export class OwnMember {
         const status: Status = {
           name,
           home: this.#home,
+          ensemble: now.ensemble,
           replica,
           role: now.role,
           leader: now.leader,
           epoch: now.epoch.current,
-          zxid: now.zxid.committed,
+          stored: inDecimal(now.zxid.durable),
+          committed: inDecimal(now.zxid.committed),
           voters: now.voters,
           links: now.links.filter(({ state }) => state === 'open').map(({ peer }) => peer),
         }
         if (signal.aborted) return
         this.#gossip.say({ kind: 'status', status })
         this.#listener.inspected?.(status)
+        const text = JSON.stringify(status)
+        if (text !== shared) channel.share(status)
+        shared = text
       } catch (error) {
         // A replica that has ended cannot be asked. The end of the session is reported elsewhere.
         if (!(error instanceof KeeperError)) throw error

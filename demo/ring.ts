@@ -1,4 +1,4 @@
-import { h, listed, svg } from './dom.ts'
+import { listed, setText, svg } from './dom.ts'
 import type { Status } from './gossip.ts'
 import { colourOf } from './names.ts'
 import { type Box, CENTRE, discOf, labelOf, NODE, placeOf, SIZE, scaleOf } from './ring-layout.ts'
@@ -36,13 +36,11 @@ export class Ring {
   draw(now: Status | null, own: number | null): void {
     const spots = this.#spots(now, own)
     const waiting = hintOf(now, own, this.#roster.members.length)
-    this.#hint.hidden = waiting === null
-    this.#hint.replaceChildren(
-      ...(waiting === null ? [] : waiting.endsWith('…') ? [h('span', { class: 'spinner' }), waiting] : [waiting]),
-    )
+    setText(this.#hint, waiting ?? '')
     const links = this.#links(now, spots)
     const leader = now?.leader ?? null
-    const key = JSON.stringify([spots, links, leader, own, now?.epoch, now?.voters])
+    const shown = spots.map(({ replica, name, member }) => [replica, name, member !== null])
+    const key = JSON.stringify([shown, links, leader, own, now?.voters])
     if (key !== this.#drawn) {
       this.#drawn = key
       const scale = scaleOf(spots.length)
@@ -54,9 +52,9 @@ export class Ring {
       )
       this.#root.setAttribute('aria-label', this.#words(spots, now))
     }
-    if (now !== null && this.#committed !== now.zxid) {
+    if (now !== null && this.#committed !== now.committed) {
       if (this.#committed !== '') this.#pulse(spots, links, leader)
-      this.#committed = now.zxid
+      this.#committed = now.committed
     }
   }
 

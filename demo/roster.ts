@@ -1,7 +1,7 @@
 import { KeeperError } from '../src/index.ts'
 import type { GossipChannel, Home, Status } from './gossip.ts'
 import { letter } from './names.ts'
-import { GROUP, type MemberSession } from './own-member.ts'
+import { GROUP, type MemberSession, STATUSES } from './own-member.ts'
 
 export interface MemberHere {
   readonly replica: number
@@ -11,7 +11,7 @@ export interface MemberHere {
   /** A random id of the browser in which it runs. */
   readonly browser: string
   readonly phone: boolean
-  /** What the member last said of itself; null if it is new, or in another browser. */
+  /** What the member last said of itself; null if it is new. */
   readonly status: Status | null
 }
 
@@ -53,7 +53,8 @@ export class Roster {
     gossip.listen((message) => {
       if (message.kind !== 'status') return
       this.#names.set(message.status.replica, message.status.name)
-      this.#statuses.set(message.status.replica, message.status)
+      // COMPAT(0.7): Its open tabs do not report the end of their logs.
+      if (message.status.stored !== undefined) this.#statuses.set(message.status.replica, message.status)
     })
   }
 
@@ -93,11 +94,21 @@ export class Roster {
     return name === null ? '?' : letter(name)
   }
 
-  async attach({ keeper, signal }: MemberSession): Promise<void> {
+  async attach({ keeper, browser, signal }: MemberSession): Promise<void> {
+    const channel = keeper.channel<never, Status>(STATUSES)
+    // Members of this browser report by gossip, which also arrives while this page has no replica.
+    const readRemote = (): void => {
+      for (const { data } of channel.others) {
+        const member = data && this.#members.get(data.replica)
+        if (data && member && member.browser !== browser) this.#statuses.set(data.replica, data)
+      }
+    }
+    channel.onchange = readRemote
     try {
       for await (const all of keeper.membership(GROUP).watch({ signal })) {
         const next = all.map(({ data }) => parseMember(data)).filter((member) => member !== null)
         this.#take(next)
+        readRemote()
       }
     } catch (error) {
       // The session has ended, and the watch with it.

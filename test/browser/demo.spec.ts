@@ -15,6 +15,17 @@ async function openDemo(openPage: (path: string) => Promise<Page>, path: string)
 /** Waits for the whole picture. A failure shows how many tiles were done. */
 const complete = (page: Page) => expect.poll(() => doneOf(page), { intervals: [100] }).toBe(TILES)
 
+/** Waits until a leader and two followers show the same end of the log, and returns their epoch. */
+async function logsAgree(page: Page): Promise<number> {
+  const texts = (selector: string) => page.locator(`#members li:not(.gone) ${selector}`).allTextContents()
+  await expect(async () => {
+    expect((await texts('.role')).sort()).toEqual(['Follower', 'Follower', 'Leader'])
+    const positions = new Set(await texts('.position'))
+    expect([...positions]).toEqual([expect.stringMatching(/^epoch (\d+)stored (\1:\d+)committed \2$/)])
+  }).toPass()
+  return Number((await texts('.epoch b'))[0])
+}
+
 test('opening the page is enough: a picture appears, others join, and all of it works by keyboard', {
   // Three threads compute the picture, so its time depends on the idle cores.
   tag: ['@story', '@alone'],
@@ -25,6 +36,9 @@ test('opening the page is enough: a picture appears, others join, and all of it 
   const { makers, leader } = await stateOf(page)
   expect(leader).not.toBeNull()
   expect(makers).toHaveLength(64)
+  expect(new Set(makers)).toEqual(new Set(['A', 'B', 'C']))
+  await expect(page.locator('.intro')).toContainText(/ZooKeeper.*library.*without a server/)
+  await logsAgree(page)
   await expect(page.locator('#now, #log')).toContainText([/./, 'The image is done'])
   await expect(page.locator('#state')).toHaveText('connected')
   for (const id of ['photo', 'run', 'save', 'kill-leader', 'invite', 'add']) {
@@ -65,9 +79,20 @@ test('a visitor who only watches sees no election, also after a reload @slow', a
   }
 })
 
-test('the page is accessible on wide and narrow screens, light and dark @slow', async ({ openPage }, info) => {
+test('the page is accessible on wide and narrow screens, light and dark, and shows a failover @slow', async ({
+  openPage,
+}, info) => {
   const page = await openDemo(openPage, '/?samples=1')
   await expect.poll(() => stateOf(page)).toMatchObject({ members: 3, complete: true })
+  const epoch = await logsAgree(page)
+  await page.locator('#kill-leader').click()
+  await expect(page.locator('#failover [data-state=done] span')).toHaveText([
+    /^[A-Z] was elected in place of [A-Z]\.$/,
+    /^Epoch \d+ began/,
+    /caught up .*to \d+:\d+\.$/,
+  ])
+  await complete(page)
+  expect(await logsAgree(page)).toBeGreaterThan(epoch)
   await checkAppearance(page, info)
 })
 
@@ -118,12 +143,13 @@ test('on a phone the first screen has the picture and the tabs, and nothing is w
     expect(wide).toBe(0)
   }
   for (const part of [
-    '.tagline',
+    '.intro',
     'header [href*=convert-photos]',
     'header [href*=outbox]',
     '#picture',
     '#kill-leader',
     '#ring',
+    '#members li:nth-child(3)',
   ])
     await expect(page.locator(part)).toBeInViewport({ ratio: 1 })
 })
