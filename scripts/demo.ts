@@ -1,16 +1,14 @@
-// `npm start` builds the demo and serves it, with a signaling server on the same port.
+// `npm start` builds the demo and serves it, with its signaling servers on the same port.
 // `npm run build:demo` only builds it, for any web host. Both add the manual and the examples.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { Server } from 'node:http'
 import { constants, networkInterfaces, setPriority } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { getCertificate } from '@vitejs/plugin-basic-ssl'
 import { build, type Plugin, type PreviewServer, preview } from 'vite'
-import { outboxMiddleware } from '../examples/outbox/server.ts'
-import { attachSignal } from '../src/node/signal/server.ts'
+import { DEMO_SIGNAL, demoBackend } from './demo-backend.ts'
 
 const USAGE = `npm start [-- OPTION…]            serves the demo to browsers on this computer
   --https                         to phones and other computers, too, with a certificate made here
@@ -87,12 +85,6 @@ const waitingPage: Plugin = {
   },
 }
 
-/** Serves the API of the outbox example, to which the demo links. */
-const outboxServer: Plugin = {
-  name: 'tabkeeper:outbox-server',
-  configurePreviewServer: ({ middlewares }) => void middlewares.use(outboxMiddleware()),
-}
-
 /** The address by which other devices in the network reach this computer. */
 const ownAddress = (): string | undefined =>
   Object.values(networkInterfaces())
@@ -101,9 +93,9 @@ const ownAddress = (): string | undefined =>
 
 async function serve({ https, host, port, open, headless }: ReturnType<typeof options>): Promise<PreviewServer> {
   const pem = https ? await getCertificate(join(top, 'node_modules/.cache/tabkeeper'), 'tabkeeper-demo') : null
-  const server = await preview({
+  return preview({
     root: top,
-    plugins: [waitingPage, outboxServer],
+    plugins: [waitingPage, demoBackend],
     preview: {
       host: host ?? (https ? '0.0.0.0' : '127.0.0.1'),
       open,
@@ -111,9 +103,6 @@ async function serve({ https, host, port, open, headless }: ReturnType<typeof op
       ...(headless ? { port: 0 } : port === undefined ? {} : { port: Number(port) }),
     },
   })
-  // `firstStart`: the browsers know which ensembles exist, because each one creates its own, once.
-  attachSignal(server.httpServer as Server, { path: '/signal', firstStart: true })
-  return server
 }
 
 // Ctrl-C would skip the listeners for 'exit', which delete the uploads and end the site's build.
@@ -124,9 +113,15 @@ if (chosen.help) {
   console.log(USAGE)
   process.exit()
 }
-const signaling = chosen.build ? chosen.signal : 'signal'
+const signaling = chosen.build ? chosen.signal : DEMO_SIGNAL
 const host = chosen.https ? ownAddress() : undefined
-await build({ root: top, logLevel: 'warn', plugins: [settings({ signaling, host })] })
+// Another `npm start` may be serving the folder, so only a build for a web host empties it.
+await build({
+  root: top,
+  logLevel: 'warn',
+  build: { emptyOutDir: chosen.build },
+  plugins: [settings({ signaling, host })],
+})
 if (chosen.build) {
   console.log('Building the manual and the examples…')
   if (!(await buildSite(signaling))) process.exit(1)

@@ -6,6 +6,7 @@ import { KeeperProvider, useKeeperState, useWorkFor } from 'tabkeeper/react'
 import { Action } from './action.tsx'
 import { deviceName } from './devices.tsx'
 import { useFitness } from './fitness.ts'
+import { RecoveryFailure, RecoveryOffer, recover, takeRecoveryRequest } from './recovery.tsx'
 import { count, NOTICES } from './status.ts'
 import { type Tool, ToolContext, useTool } from './tool.ts'
 
@@ -27,6 +28,7 @@ function Member({ Content }: { Content: Content }) {
   return (
     <>
       <p role="alert">{(notice && NOTICES[notice.code]) ?? error?.message}</p>
+      <RecoveryOffer />
       {keeper ? <Content keeper={keeper} /> : !error && <p>Connecting…</p>}
     </>
   )
@@ -53,7 +55,16 @@ function Volunteer() {
 
 /** Renders the page. Members see `Content`. */
 export function showTool(tool: Tool, Content: Content): void {
-  createRoot(document.getElementById('root')!).render(
+  const root = createRoot(document.getElementById('root')!)
+  if (takeRecoveryRequest(tool)) {
+    root.render(<p className="card">Looking for your other devices once more, then continuing without them…</p>)
+    recover(tool).then(
+      () => location.reload(),
+      (error) => root.render(<RecoveryFailure error={error} />),
+    )
+    return
+  }
+  root.render(
     <StrictMode>
       <ToolContext value={tool}>
         {location.search === '?volunteer' ? (

@@ -27,7 +27,8 @@ export async function buildExamples(outDir: string, signal: string | undefined):
     base: './',
     logLevel: 'error',
     plugins: [forStaticHost(signal)],
-    build: { outDir, emptyOutDir: true, target: 'es2022', rolldownOptions: { input } },
+    // Another `npm start` may be serving this folder.
+    build: { outDir, emptyOutDir: false, target: 'es2022', rolldownOptions: { input } },
   })
   writeFileSync(join(outDir, 'visitors.json'), JSON.stringify({ visitors: 1729 }))
 }

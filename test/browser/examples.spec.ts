@@ -135,6 +135,9 @@ test('`npx vite examples` serves them from the sources @slow', async ({ openPage
   await server.listen()
   const address = server.httpServer?.address() as AddressInfo
   const page = await openPage(`http://127.0.0.1:${address.port}/`)
+  const source = await page.getByText('Source of who-is-here').evaluate((link: HTMLAnchorElement) => link.href)
+  expect(await (await fetch(source)).text()).toContain("from 'tabkeeper/react'")
+  expect((await fetch(`${page.url()}ocr`)).url).toBe(`${page.url()}ocr/`)
   await page.getByText('Who is here').click()
   await expect(page.locator('li')).toHaveText(['Somebody (you)'])
   await page.goBack()
