@@ -23,7 +23,7 @@ import { race } from './race.ts'
 import { Restart, takeRestartReason } from './restart.ts'
 import { Ring } from './ring.ts'
 import { Roster } from './roster.ts'
-import { followRuns, isRunning, startRun } from './run.ts'
+import { ensureRun, followRuns, startRun } from './run.ts'
 import { Story } from './story.ts'
 import { serveGuests } from './work.ts'
 
@@ -153,7 +153,9 @@ export function runPage(): void {
     const haveJoined = (): boolean => frames.replicas.filter((replica) => roster.has(replica)).length >= embedded
     const until = performance.now() + FRAMES_WITHIN
     while (ownMember.session === null || (!haveJoined() && performance.now() < until)) await pause()
-    if (!(await isRunning(ownMember.session)) && !hasStarted) await start()
+    if (hasStarted) return
+    tint(true)
+    await ensureRun(ownMember.session, { samples: chosenSamples(), photo: null })
   }
 
   function waitingFor(): string {

@@ -5,6 +5,8 @@ import { follow, start } from './work.ts'
 
 /** The node that names the run which all pages show. */
 const RUN = '/demo/run'
+/** The lock that keeps two pages from deleting each other's new job. */
+const STARTING = 'starting'
 
 /** One painting of a picture: a job with an item for each tile. */
 export interface Run {
@@ -23,12 +25,26 @@ export interface RunListener {
   done(run: Run, result: JobResult<Tile>): void
 }
 
+/** Starts a run in place of the current one, and returns its id. */
+export function startRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>, requires: Labels): Promise<string> {
+  return keeper.locks.request(STARTING, () => replaceRun(keeper, what, requires))
+}
+
+/** Starts a run, unless there is an unfinished one that any tab can help with. */
+export function ensureRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>): Promise<void> {
+  return keeper.locks.request(STARTING, async () => {
+    const current = await currentRun(keeper)
+    const isRunning = current !== null && !current.run.limited && (await current.job.progress()).open > 0
+    if (!isRunning) await replaceRun(keeper, what, {})
+  })
+}
+
 /**
  * Deletes the earlier runs, starts a new one on the tabs that have the labels `requires`, and
  * returns its id. The run is published only when all its tiles are stored, so that no page waits for
  * the rest if this one dies.
  */
-export async function startRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>, requires: Labels = {}) {
+async function replaceRun(keeper: Keeper, what: Omit<Picture, 'run'>, requires: Labels): Promise<string> {
   const id = crypto.randomUUID().slice(0, 8)
   await Promise.all((await keeper.queue(QUEUE).jobs()).map((earlier) => earlier.delete()))
   const job = await start(keeper, { ...what, run: id }, requires)
@@ -52,12 +68,6 @@ async function currentRun(keeper: Keeper): Promise<{ readonly run: Run; readonly
     if (isMissing || error instanceof SyntaxError) return null
     throw error
   }
-}
-
-/** Whether there is an unfinished run that any tab can help with. */
-export async function isRunning({ keeper }: MemberSession): Promise<boolean> {
-  const current = await currentRun(keeper)
-  return current !== null && !current.run.limited && (await current.job.progress()).open > 0
 }
 
 /** Reports the current run and each of its tiles while the session lasts. */
