@@ -2,7 +2,7 @@
 // [--release 0.7] [--no-exchange] [--session-timeout MS]`
 // A black-box test of everyday browsing, in which every error is a failure: see docs/testing.md.
 //
-// Browsers impose these limits, which docs/guides/tabs.md lists too:
+// Browsers impose these limits, which docs/reference/tabs.md lists too:
 // - Only Chromium freezes pages with an event. In the other engines, hidden tabs keep running here.
 // - Firefox keeps no page with a Web Lock in its back/forward cache, so Back reloads.
 // - Firefox and WebKit abort imports when a navigation begins, so a page counts as left from then.
