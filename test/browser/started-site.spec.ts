@@ -63,6 +63,9 @@ const tool = (name: string, folder: string, picker: string, results: string): Ap
       .toBuffer()
     await page.getByLabel(picker).setInputFiles({ name: `${count}.jpg`, mimeType: 'image/jpeg', buffer })
     await expect(page.getByRole('status')).toContainText(`${count} of ${count} `)
+    // The OCR tool shows older documents only on request.
+    const closed = page.getByRole('button', { name: 'Open', exact: true })
+    for (let left = await closed.count(); left > 0; left--) await closed.first().click()
     await expect(page.locator(results)).toHaveCount(count)
   },
   async invite(page, other) {
