@@ -53,6 +53,7 @@ const PROGRAMS: Readonly<Record<string, readonly [first: readonly string[], agai
   '0.4 README.md 2': [['tile 1 is painted, tile 2 is painted, tile 3 is painted, tile 4 is painted']],
   '0.4 README.md 3': [['1, 4, 9, 16']],
   '0.6 README.md 1': [['4, 2']],
+  '0.7 README.md 1': [['4, 2']],
   '0.2 data.md 1': [
     ['dark', '/theme has changed'],
     ['light', '/theme has changed'],
@@ -264,6 +265,9 @@ for (const [name, printed] of Object.entries(COMMANDS)) {
 // test/integration/servers/released.test.ts runs these.
 for (const block of [1, 2, 3, 4]) example(`0.4 hosting.md ${block}`)
 example('0.6 hosting.md 3')
+example('0.7 hosting.md 4')
+// test/integration/package/tutorial.ts runs these.
+for (const block of [4, 5, 6, 8]) example(`0.7 tutorial.md ${block}`)
 // outbox.spec.ts runs this one.
 example('0.6 outbox.md 1')
 // offline.spec.ts runs this one.

@@ -6,10 +6,17 @@ import { freePorts, HOST } from '../../../bench/free-ports.ts'
 import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
 import { blocksOf } from '../../fixtures/documents.ts'
 import { drawPhotos } from '../../fixtures/photos.ts'
+import { exampleOf } from '../../fixtures/releases/examples.ts'
 import { Shell } from './shell.ts'
 import { serveFolder } from './static-server.ts'
 
 const expect = hasty.configure({ timeout: 60_000 })
+
+/** The blocks of the tutorial of 0.7 that are the files of its first two steps. */
+const RELEASED_STEPS = [
+  [2, 3, 4, 5, 6],
+  [8, 9],
+]
 
 async function device(browser: Browser, url: string, userAgent = 'Desktop'): Promise<Page> {
   const page = await browser.newPage({ ignoreHTTPSErrors: true, userAgent })
@@ -57,8 +64,9 @@ export async function checkTutorial(tarball: string, folder: string): Promise<vo
     shells.push(shell)
     return shell.prints(pattern)
   }
+  const save = (block: string): void => writeFileSync(join(project, block.split(/\s/)[1] ?? ''), block)
   const write = (count: number): void => {
-    for (const block of blocks.splice(0, count)) writeFileSync(join(project, block.split(/\s/)[1] ?? ''), block)
+    for (const block of blocks.splice(0, count)) save(block)
   }
   const { executablePath, env } = await findChromium()
   const browser = await chromium.launch({ executablePath, env: { ...process.env, ...env }, args: chromiumArgs() })
@@ -87,6 +95,21 @@ export async function checkTutorial(tarball: string, folder: string): Promise<vo
     await type(/^finished/m)
     const site = await serveFolder(join(project, 'dist'))
     await twoDevices(browser, site.url).finally(() => site.close())
+
+    // The files of the released tutorial still work, with the handler in the page and in a Worker.
+    for (const numbers of RELEASED_STEPS) {
+      for (const number of numbers) save(exampleOf(`0.7 tutorial.md ${number}`))
+      blocks.push('npx vite build && ')
+      await type(/^finished/m)
+      const released = await serveFolder(join(project, 'dist'))
+      try {
+        const old = await device(browser, released.url)
+        await convert(2, old)
+        await old.close()
+      } finally {
+        await released.close()
+      }
+    }
   } finally {
     await browser.close()
     for (const shell of shells) await shell.close()

@@ -134,3 +134,12 @@ test('the image of the guides of 0.5 and 0.6 still serves pages, from a folder t
   const url = `ws://127.0.0.1:${/ws:\S+:(\d+)/.exec(server.output)?.[1]}/`
   expect(await (await Client.log(url, hex())).append(SNAPSHOT)).toMatchObject({ type: 'stored' })
 })
+
+test('the nginx configuration of the guides of 0.5 to 0.7 still serves pages', async () => {
+  const host = new LevelHost()
+  onTestFinished(() => host.end())
+  await host.start('--first-start')
+  const nginx = await startNginx([Number(new URL(host.url).port)], 'hash', exampleOf('0.7 hosting.md 4'))
+  onTestFinished(async () => void (await nginx.end()))
+  expect(await (await Client.log(nginx.url, hex())).append(SNAPSHOT)).toMatchObject({ type: 'stored' })
+})
