@@ -25,7 +25,7 @@ export interface ProxyOptions {
   readonly listen: Address
   /**
    * The ZooKeeper servers; at least one. For each connection, the proxy tries them in random order.
-   * A server that was unreachable, or has answered nobody for a second, comes last until it answers.
+   * A server that was unreachable, or has sent no reply for a second, comes last until it answers.
    */
   readonly zookeeper: readonly Address[]
   /**
