@@ -161,6 +161,8 @@ export class Election extends Opaque {
         if (sessionIsOver(error)) await untilNextSession(this.#context, session, error, options.signal)
         else if (stage === 'failed') await backoff.failed(error, options.signal)
       }
+      // A term may end with its session. A call would wait only one timeout for the next session.
+      if (this.#context.client.state === 'connecting') await this.#context.renewed?.(options.signal)
     }
   }
 

@@ -225,3 +225,23 @@ test('after `close` nothing is created again, and all loops end with an error', 
   expect(await tabs.until(new Group(other, 'room').members())).toEqual([])
   expect(await tabs.until(other.client.exists('/here'))).toBeNull()
 })
+
+test('a leader with `rejoin` waits for the next session, however long the ensemble is away', async () => {
+  const stop = new AbortController()
+  let terms = 0
+  const untilAborted = ({ signal }: { readonly signal: AbortSignal }) => {
+    terms += 1
+    return new Promise((resolve) => signal.addEventListener('abort', resolve))
+  }
+  const leading = codeOf(new Election(page, 'e', 'x').lead(untilAborted, { rejoin: true, signal: stop.signal }))
+  await tabs.pass(500)
+  const { fate } = tabs
+  tabs.fate = () => 'cut before'
+  page.cut()
+  await tabs.pass(40_000)
+  tabs.fate = fate
+  await tabs.pass(15_000)
+  expect(terms).toBe(2)
+  stop.abort()
+  await tabs.until(leading)
+})
