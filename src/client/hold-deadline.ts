@@ -78,6 +78,11 @@ export class HoldDeadline {
     this.#extend(connectedLimit(this.#client.sessionTimeout) - CATCH_UP_MS)
   }
 
+  /** Ends the holds now if their last confirmation is too old for a page without a connection. */
+  expireIfDue(): void {
+    if (this.#holds.size > 0 && this.#until <= this.#clock.now()) this.expire()
+  }
+
   /** Ends the holds now. */
   expire(): void {
     this.isInDoubt = true

@@ -1,4 +1,5 @@
 import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
+import { lockRequests } from '../base/lock-requests.ts'
 import { liveDatabases } from '../storage/forgotten.ts'
 import { freeSpace } from '../storage/room.ts'
 import { FolderStore } from './folder-store.ts'
@@ -57,6 +58,11 @@ export const browserFiles = (
   logReserve: () => number,
 ): Pick<HostParts, 'store' | 'exclusive' | 'lasting'> => ({
   store: () => withAncestors(logReserve, ensemble, former),
-  exclusive: (name, signal, act) => navigator.locks.request(`tabkeeper:${ensemble}:${name}`, { signal }, act),
+  exclusive: (name, signal, act) =>
+    navigator.locks.request(
+      `tabkeeper:${ensemble}:${name}`,
+      { signal: AbortSignal.any([signal, lockRequests.signal]) },
+      act,
+    ),
   lasting: false,
 })

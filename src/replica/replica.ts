@@ -20,6 +20,7 @@ import { deliverEntries, deliverRecovered } from './delivery.ts'
 import { DigestWatch } from './digest-watch.ts'
 import { Disk } from './disk.ts'
 import { inspectReplica } from './inspection.ts'
+import { countsVote, Ownership } from './ownership.ts'
 import { PageSession } from './page-session.ts'
 import { PeerLinks } from './peer-links.ts'
 import { peerOptionsOf, type ReplicaOptions } from './peer-options.ts'
@@ -28,7 +29,7 @@ import { Reconfigs } from './reconfigs.ts'
 import { ReplicaClock } from './replica-clock.ts'
 import { SnapshotMeter } from './snapshot-progress.ts'
 import { hasOtherDevice, isCounted, Space } from './space.ts'
-import { Ticker } from './ticker.ts'
+import { endsRest, Ticker } from './ticker.ts'
 
 const OLDER_CLIENT =
   'A client without a replica runs an older release, and was refused: reload that page, or update that program.'
@@ -68,6 +69,8 @@ export class Replica implements RunningReplica {
   readonly #space: Space
   readonly #compaction: Compaction
   readonly #connections: Connections
+  /** Null unless another tab can take the log over. */
+  readonly #ownership: Ownership | null
   /** How often each rare branch or refusal has happened, by name, for `inspect`. */
   readonly #marks = new Map<string, number>()
   readonly #reconfigs = new Reconfigs()
@@ -103,6 +106,9 @@ export class Replica implements RunningReplica {
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#tick())
     this.#turnBeganAt = this.#clock.now()
+    const onTakenOver = (): void =>
+      void this.#end(new KeeperError('StorageFailed', 'another tab has taken over this log'))
+    this.#ownership = log.isOwner ? new Ownership(log.isOwner, platform, onTakenOver) : null
     this.#announcer = new Announcer(options.listener)
     this.#digests = new DigestWatch(server)
     this.#prepared = new PreparedFeed(server)
@@ -163,7 +169,7 @@ export class Replica implements RunningReplica {
   linkOpened(link: PeerLink): void {
     if (this.#ended) return link.close('this replica has ended')
     debug?.('link', `${link.id} to ${link.peer} opened`)
-    this.#links.add(link, (fact) => this.#enqueue(fact))
+    this.#links.add(link, (fact) => this.#awaitsOwnership(fact) || this.#enqueue(fact))
     link.onclose = (reason, bad) => {
       debug?.('link', `${link.id} to ${link.peer} closed: ${reason}`)
       this.#links.remove(link)
@@ -256,6 +262,11 @@ export class Replica implements RunningReplica {
     await this.#end(null)
   }
 
+  /** Ends the replica without a handover, as a crash does. */
+  abandon(): Promise<void> {
+    return this.#end(null)
+  }
+
   /**
    * Ends the replica without a handover, and then writes `changes` to its log, for the next replica
    * to start from. The log is marked as committed up to `committed`.
@@ -287,6 +298,13 @@ export class Replica implements RunningReplica {
     this.#scheduleTurn()
   }
 
+  /** Returns true if the fact is enqueued later, once this replica is known to own its log. */
+  #awaitsOwnership(fact: Fact): boolean {
+    if (this.#ownership === null || !countsVote(fact, this.#peer)) return false
+    this.#ownership.confirm(() => this.#enqueue(fact))
+    return true
+  }
+
   /**
    * Schedules a turn behind all messages that have already arrived, so that they form one batch.
    */
@@ -312,6 +330,8 @@ export class Replica implements RunningReplica {
     try {
       const gap = now - this.#turnBeganAt
       if (gap > TIMES.clockGap) {
+        // Another tab may have taken the log over meanwhile, and then nothing may leave this one.
+        if (this.#ownership?.isRecent === false) return this.#ownership.confirm(() => this.#scheduleTurn())
         // A leader subtracts the gap from its clock. It could not hear any session during the gap,
         // so none may expire because of it.
         if (this.#leading) now = this.#clock.leaveOut(gap)
@@ -413,11 +433,11 @@ export class Replica implements RunningReplica {
           // Report which sessions were active, so that the leader does not expire them.
           const sessions = this.#server.touched()
           if (sessions.length > 0) this.#step({ kind: 'touched', sessions })
-          if (tag !== null) this.#step({ kind: 'syncRequested', tag })
+          if (tag !== null) this.#sync(tag)
         }
         return
       default:
-        if (item.kind !== 'received' || (item.message.kind === 'pong' && item.message.leaves)) this.#ticker.alert(now)
+        if (endsRest(item)) this.#ticker.alert(now)
         this.#step(item)
         if (item.kind === 'received' && item.message.kind === 'snapshotChunk') this.#onSnapshotChunk(item, now)
     }
@@ -531,10 +551,15 @@ export class Replica implements RunningReplica {
       if (order.kind === 'requested') {
         this.#hasRequested = true
         this.#step(order)
-      } else if (order.kind === 'sync') this.#step({ kind: 'syncRequested', tag: order.tag })
+      } else if (order.kind === 'sync') this.#sync(order.tag)
       else if (order.kind === 'olderClientRefused') this.#options.listener.notice('Incompatible', OLDER_CLIENT)
       else this.#connections.carryOut(order)
     }
+  }
+
+  #sync(tag: number): void {
+    const fact: Fact = { kind: 'syncRequested', tag }
+    if (!this.#awaitsOwnership(fact)) this.#step(fact)
   }
 
   #onRole(order: Extract<Order, { kind: 'role' }>): void {

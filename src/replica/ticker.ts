@@ -1,4 +1,5 @@
 import { TIMES } from '../base/limits.ts'
+import type { Fact } from '../zab/facts.ts'
 import type { Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 
@@ -9,7 +10,7 @@ import type { Platform } from './api.ts'
 const ALERT_MS: number = TIMES.reloadGrace + TIMES.heartbeat
 
 /** True for an observer that has caught up. */
-const observes = ({ role }: Readonly<Peer>): boolean =>
+export const observes = ({ role }: Readonly<Peer>): boolean =>
   role.kind === 'following' && role.mode === 'observer' && role.phase === 'broadcast'
 
 /** True if the role is established, and is not changing the voters or the leader. */
@@ -17,6 +18,12 @@ const isSettled = ({ role }: Readonly<Peer>): boolean =>
   role.kind !== 'looking' &&
   role.phase === 'broadcast' &&
   (role.kind === 'following' || (role.voterChange ?? role.handingOver ?? role.late) === null)
+
+/** True if this fact shows that a link, a peer or the page has changed. */
+export const endsRest = (fact: Fact): boolean =>
+  fact.kind === 'received'
+    ? fact.message.kind === 'pong' && Boolean(fact.message.leaves)
+    : fact.kind !== 'syncRequested'
 
 /**
  * True if the worker should forward this tick to its page, which uses ticks to open connections. A

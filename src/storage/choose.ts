@@ -32,6 +32,11 @@ const FIRST_RECORDS = 8
 export interface LocalIdentity {
   readonly identity: Identity
   readonly lock: HeldLock | null
+  /**
+   * True if an owner that has offered the log has it open, even after an eviction. A stopped one
+   * would block the log's deletion, and that would block every later claim.
+   */
+  readonly isStillOpen?: boolean
 }
 
 /**

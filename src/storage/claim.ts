@@ -12,6 +12,7 @@ import { isWebKit } from '../base/engine.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { randomReplica } from '../base/random-replica.ts'
+import type { Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
 import {
   chooseEnsemble,
@@ -27,7 +28,15 @@ import { databaseNames, liveDatabases, scopeOf, withoutForgotten } from './forgo
 import { chooseParent, type MakeFirstLog, writeFork } from './fork.ts'
 import { identityIn, type JournalOptions } from './indexeddb-txn-log.ts'
 import { type HeldLock, type Locks, tryIdentity, tryLock, waitForLock } from './locks.ts'
-import { BROWSER_DATABASE, bootstrapLock, databaseName, databasePrefix, type Identity, identityOf } from './names.ts'
+import {
+  BROWSER_DATABASE,
+  bootstrapLock,
+  databaseName,
+  databasePrefix,
+  type Identity,
+  identityOf,
+  offerPrefix,
+} from './names.ts'
 import { createIdentity, deleteLog, type OpenedIdentity, openIdentity } from './open-identity.ts'
 import { createLog } from './recover.ts'
 import { deleteReplacedLogs } from './replaced-logs.ts'
@@ -125,6 +134,8 @@ export interface Claim {
    */
   readonly joinsUnused: boolean
   readonly browser: string
+  /** The name of a Web Lock that the worker holds until it releases the log or dies. */
+  readonly lock: string
   /** False after a failure that opening the log again cannot fix: a takeover or a full disk. */
   mayReopen(): boolean
   /** Closes the log, then releases the identity's lock. */
@@ -259,18 +270,50 @@ async function deleteUnneeded(
   databases: IDBFactory,
   position: LogPosition,
 ): Promise<void> {
-  const turn = await tryLock(locks, bootstrapLock(options.name))
-  if (turn === null) return
-  let local: readonly LocalIdentity[] = []
-  try {
-    local = await localIdentities(options, locks, databases)
-    const open = (one: Identity) => openDatabase(databases, databaseName(options.name, one))
-    const { candidates } = await surveyFree(local, { ...options, onRead: () => undefined, readsAll: true }, open)
+  await withFreeLogs({ ...options, readsAll: true }, locks, databases, async (candidates) => {
     // Space is wanted, so a log's age does not count, except in WebKit: see `unneededLogs`.
     const wall = isWebKit() ? Date.now() : Number.POSITIVE_INFINITY
     const own = { ...position, local: { identity, lock: null } }
     for (const one of unneededLogs(own, candidates, options.votersOf, wall))
       await deleteLog(databases, options, one.local.identity)
+  })
+}
+
+/**
+ * Returns the voters of the newest configuration in this browser's free logs of `ensemble`, or none
+ * if that is not newer than the zxid `after`. Returns null while another tab is claiming a log.
+ */
+export function newerVoters(
+  options: FreeLogOptions & Pick<ClaimOptions, 'locks' | 'databases'>,
+  ensemble: EnsembleId,
+  after: Zxid,
+): Promise<readonly ReplicaId[] | null> {
+  const { locks = navigator.locks, databases = indexedDB } = options
+  return withFreeLogs(options, locks, databases, async (candidates) => {
+    let newest: Entry | null = null
+    for (const { local, config } of candidates)
+      if (local.identity.ensemble === ensemble && config && config.zxid > (newest?.zxid ?? after)) newest = config
+    return newest === null ? [] : options.votersOf(newest)
+  })
+}
+
+type FreeLogOptions = Pick<ClaimOptions, 'name' | 'votersOf' | 'demandReadable' | 'isUnused' | 'journals'>
+
+/** Runs `use` while this worker holds all free logs. Returns null if another tab is claiming one. */
+async function withFreeLogs<T>(
+  options: FreeLogOptions & { readonly readsAll?: boolean },
+  locks: Locks,
+  databases: IDBFactory,
+  use: (candidates: readonly IdentityCandidate[]) => Promise<T>,
+): Promise<T | null> {
+  const turn = await tryLock(locks, bootstrapLock(options.name))
+  if (turn === null) return null
+  let local: readonly LocalIdentity[] = []
+  try {
+    local = await localIdentities(options, locks, databases)
+    const open = (one: Identity) => openDatabase(databases, databaseName(options.name, one))
+    const { candidates } = await surveyFree(local, { ...options, onRead: () => undefined }, open)
+    return await use(candidates)
   } finally {
     for (const { lock } of local) lock?.release()
     turn.release()
@@ -373,10 +416,14 @@ const ensemblesOf = (local: readonly LocalIdentity[]): ReadonlySet<EnsembleId> =
  * Returns every identity of this ensemble name in this browser that is not forgotten, and takes the
  * locks that are free.
  */
-async function localIdentities(options: ClaimOptions, locks: Locks, databases: IDBFactory): Promise<LocalIdentity[]> {
-  // The result is not needed. The query itself makes browsers evict pages from their back/forward
-  // cache, which frees the locks that those pages hold.
-  await locks.query()
+async function localIdentities(
+  options: Pick<ClaimOptions, 'name'>,
+  locks: Locks,
+  databases: IDBFactory,
+): Promise<LocalIdentity[]> {
+  // The query also makes browsers evict pages from their back/forward cache, which frees the locks
+  // that those pages hold.
+  const { held = [] } = await locks.query()
   const names = await databaseNames(databases)
   // The page has sealed every earlier `forget`. This one is later, and would delete a new log too.
   if (names.some((name) => scopeOf(name) === databasePrefix(options.name)))
@@ -387,7 +434,9 @@ async function localIdentities(options: ClaimOptions, locks: Locks, databases: I
   const local: LocalIdentity[] = []
   for (const name of withoutForgotten(names)) {
     const identity = identityOf(options.name, name)
-    if (identity !== null) local.push({ identity, lock: await tryIdentity(locks, identity) })
+    if (identity === null) continue
+    const isStillOpen = held.some((lock) => lock.name?.startsWith(offerPrefix(identity)))
+    local.push({ identity, lock: await tryIdentity(locks, identity), isStillOpen })
   }
   return local
 }

@@ -3,7 +3,7 @@ import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { retryAborted, transact } from '../base/transactions.ts'
 import { liveDatabases } from './forgotten.ts'
-import { BROWSER_DATABASE, identityOf } from './names.ts'
+import { BROWSER_DATABASE, databaseName, identityOf } from './names.ts'
 import { CLAIMS_PER_SCHEMA, type Database, SCHEMA_VERSION } from './schema.ts'
 
 /**
@@ -158,8 +158,27 @@ export async function storedReplicas(
   return identities.flatMap((identity) => (identity?.ensemble === ensemble ? [identity.replica] : []))
 }
 
-/** Like `storedReplicas`, for the ensemble to which this database belongs. */
-export function replicasBeside(databases: IDBFactory, database: string): Promise<readonly ReplicaId[]> {
-  const [, name = '', ensemble = ''] = database.split('/')
-  return storedReplicas(decodeURIComponent(name), ensemble as EnsembleId, databases)
+/** A log in this browser, which another worker may own. */
+export interface LogBeside {
+  readonly replica: ReplicaId
+  /** Resolves with true if the log says that some of its entries may be in a journal. */
+  usesJournal(): Promise<boolean>
+}
+
+/** Lists the logs of the ensemble to which this database belongs. */
+export async function logsBeside(databases: IDBFactory, database: string): Promise<readonly LogBeside[]> {
+  const [, encoded = '', id = ''] = database.split('/')
+  const name = decodeURIComponent(encoded)
+  const ensemble = id as EnsembleId
+  return (await storedReplicas(name, ensemble, databases)).map((replica) => ({
+    replica,
+    async usesJournal() {
+      const db = await openDatabase(databases, databaseName(name, { ensemble, replica }))
+      const state = await transact(
+        () => db.transaction('state'),
+        ({ store }) => store.get('state'),
+      ).finally(() => db.close())
+      return Boolean(state?.journal)
+    },
+  }))
 }

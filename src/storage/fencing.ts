@@ -1,6 +1,6 @@
 // Fences off the previous owner of a log, which may still run although its Web Lock is free. There
 // are two methods, and an owner of either kind stops an owner of the other (docs/decisions,
-// "Fencing by a mark in WebKit"):
+// "Fencing by a mark"):
 //
 // - By *version*: the new owner upgrades the database, which closes all other connections.
 // - By *mark*: the new owner replaces a key, which the previous one checks in each transaction. This

@@ -15,7 +15,7 @@ import type { Entry } from '../zab/entry.ts'
 import { checksum } from './checksum.ts'
 import { keepCopy } from './copies.ts'
 import { RESERVE_BYTES } from './copy-size.ts'
-import { openDatabase, replicasBeside, storageFailed } from './database.ts'
+import { logsBeside, openDatabase, storageFailed } from './database.ts'
 import { type Fence, type Fencing, fenceByMark, fenceByVersion } from './fencing.ts'
 import { GroupCommit, type Write } from './group-commit.ts'
 import { movingChanges, withTail } from './journal.ts'
@@ -44,7 +44,7 @@ export interface OpenedLog {
 }
 
 export interface OpenOptions extends JournalOptions, Pick<ReadOptions, 'onRead'> {
-  /** Default: `fenceByMark` in WebKit, and `fenceByVersion` elsewhere. */
+  /** Default: `fenceByMark` in WebKit and for a revocable log, and otherwise `fenceByVersion`. */
   readonly fencing?: Fencing
 }
 
@@ -57,9 +57,14 @@ export interface JournalOptions {
   allowsJournal?(entry: Entry): boolean
   /** True if all members of the ensemble are in this browser. Default: false. */
   readonly isLocal?: boolean
+  /**
+   * True if other tabs may take the log over while this worker is stopped. Such a log is fenced by
+   * a mark, and uses no journal, whose writes check no mark. Default: false.
+   */
+  readonly isRevocable?: boolean
 }
 
-const TAKEN_OVER = 'another worker has taken over this log, or it is being deleted'
+export const TAKEN_OVER = 'another worker has taken over this log, or it is being deleted'
 
 /**
  * A write that does not fit is repeated this many times, with a pause in milliseconds. A
@@ -93,7 +98,7 @@ export function openIndexedDbLog(
   secretTag: string | null = null,
   options: OpenOptions = {},
 ): Promise<OpenedLog | null> {
-  const { fencing = isWebKit() ? fenceByMark : fenceByVersion, journals = OPFS } = options
+  const { fencing = options.isRevocable || isWebKit() ? fenceByMark : fenceByVersion, journals = OPFS } = options
   return retryAborted(async () => {
     let db = await openDatabase(databases, name)
     let found: OpenedLog | null = null
@@ -114,7 +119,7 @@ async function openClaimed(
   databases: IDBFactory,
   db: Database,
   fence: Fence,
-  { journals = OPFS, allowsJournal = recordAllowsJournal, onRead, isLocal = false }: OpenOptions,
+  { journals = OPFS, allowsJournal = recordAllowsJournal, onRead, isLocal = false, isRevocable }: OpenOptions,
 ): Promise<OpenedLog | null> {
   const found = await readLog(db, { onRead })
   if (found === null) return null
@@ -124,7 +129,7 @@ async function openClaimed(
   // If the configuration cannot be read, the replica is demoted.
   const continued =
     read?.isMissing === true
-      ? await withoutJournal(found.recovered, await replicasBeside(databases, db.name), journals, !isLocal).catch(
+      ? await withoutJournal(found.recovered, await logsBeside(databases, db.name), journals, !isLocal).catch(
           swallow(null),
         )
       : null
@@ -133,7 +138,9 @@ async function openClaimed(
   const recovered = tail === null ? found.recovered : withTail(continued ?? found.recovered, tail)
   const open = () => journals.open(recovered)
   return {
-    log: new JournaledLog(log, recovered, { open, allowsJournal, after, now: () => performance.now() }),
+    log: isRevocable
+      ? log
+      : new JournaledLog(log, recovered, { open, allowsJournal, after, now: () => performance.now() }),
     recovered,
     mayReopen: log.mayReopen,
   }

@@ -4,17 +4,37 @@ import { claimLock, type Identity } from './names.ts'
 
 /** The part of the Web Locks API that is used here. */
 export interface Locks {
-  request<T>(
-    name: string,
-    options: { readonly ifAvailable?: boolean; readonly signal?: AbortSignal },
-    callback: (lock: object | null) => Promise<T>,
-  ): Promise<T>
-  query(): Promise<{ readonly held?: readonly { readonly name?: string; readonly mode?: string }[] }>
+  request<T>(name: string, options: RequestOptions, callback: (lock: object | null) => Promise<T>): Promise<T>
+  query(): Promise<LockState>
 }
 
-/** Held until `release` is called or this worker dies. */
+interface RequestOptions {
+  readonly ifAvailable?: boolean
+  readonly steal?: boolean
+  readonly signal?: AbortSignal
+}
+
+type LockList = readonly { readonly name?: string; readonly mode?: string; readonly clientId?: string }[]
+
+interface LockState {
+  readonly held?: LockList
+  readonly pending?: LockList
+}
+
+/** Held until `release` is called, this worker dies, or another one steals it. */
 export interface HeldLock {
   release(): void
+  /** Resolves when this worker learns that the lock was stolen. */
+  readonly stolen?: Promise<void> | undefined
+}
+
+/** Returns the id of a page or worker that holds this lock. */
+export const holderOf = ({ held }: LockState, name: string): string | undefined =>
+  held?.find((lock) => lock.name === name)?.clientId
+
+/** Takes the lock from its holders, which are told when they run again. */
+export function stealLock(locks: Locks, name: string): Promise<HeldLock> {
+  return hold(locks, name, { steal: true }) as Promise<HeldLock>
 }
 
 /** Takes the lock if it is free; otherwise returns null. */
@@ -25,10 +45,10 @@ export function tryLock(locks: Locks, name: string): Promise<HeldLock | null> {
 /**
  * Takes ownership of a replica, which `identity` names, or returns null if another worker owns it.
  *
- * A replica has two Web Locks. The *claim lock* decides who owns it, and no worker ever waits for
- * that lock. The *life lock* signals the owner's death: the owner holds it, and the other workers
- * of this browser wait for it in shared mode. One lock could not do both jobs, because a waiter in
- * a frozen tab is granted the life lock and does not release it.
+ * A replica has two Web Locks. The *claim lock* decides who owns it, and no worker watches that
+ * lock. The *life lock* signals the owner's death: the owner holds it, and the other workers of
+ * this browser wait for it in shared mode. One lock could not do both jobs, because a waiter in a
+ * frozen tab is granted the life lock and does not release it.
  *
  * A new owner takes the life lock as soon as it is free. Until then the others cannot watch this
  * worker, and may notice its death a little later.
@@ -62,6 +82,7 @@ export async function tryIdentity(locks: Locks, identity: Identity): Promise<Hel
 
 /** Combines the two locks. Releases the life lock first, so that the next owner finds both free. */
 const both = (claim: HeldLock, endLife: () => void): HeldLock => ({
+  stolen: claim.stolen,
   release() {
     endLife()
     claim.release()
@@ -76,20 +97,24 @@ export async function waitForLock(locks: Locks, name: string, signal: AbortSigna
 }
 
 /** Requests a Web Lock, and keeps it by leaving the callback's promise pending until `release`. */
-function hold(
-  locks: Locks,
-  name: string,
-  options: { readonly ifAvailable?: boolean; readonly signal?: AbortSignal },
-): Promise<HeldLock | null> {
+function hold(locks: Locks, name: string, options: RequestOptions): Promise<HeldLock | null> {
   return new Promise((resolve, reject) => {
+    let onStolen = (): void => undefined
+    const stolen = new Promise<void>((report) => {
+      onStolen = report
+    })
     locks
       .request(name, options, (lock) => {
         if (lock === null) {
           resolve(null)
           return Promise.resolve()
         }
-        return new Promise<void>((release) => resolve({ release }))
+        return new Promise<void>((release) => resolve({ release, stolen }))
       })
-      .catch(reject)
+      .catch((error: unknown) => {
+        // Only a theft rejects a request that was granted.
+        onStolen()
+        reject(error)
+      })
   })
 }

@@ -5,17 +5,17 @@ import { swallow } from '../base/debug.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { decodeConfig, isVoter, votersOf } from '../zab/membership.ts'
 import { hasQuorum } from '../zab/quorum.ts'
+import type { LogBeside } from './database.ts'
 import type { JournalFiles } from './journal-files.ts'
 import type { Recovered } from './txn-log.ts'
 
 /**
  * Returns the log as its replica continues with it, or null if the replica must be demoted.
- * `stored` lists the replicas that have a log in this browser. With `isShared`, the ensemble may
- * have logs elsewhere.
+ * `stored` lists the ensemble's logs in this browser. With `isShared`, it may have logs elsewhere.
  */
 export async function withoutJournal(
   log: Recovered,
-  stored: readonly ReplicaId[],
+  stored: readonly LogBeside[],
   journals: JournalFiles,
   isShared: boolean,
 ): Promise<Recovered | null> {
@@ -27,9 +27,10 @@ export async function withoutJournal(
   if (!isVoter(config, log.replica)) return record.zxid <= log.committed ? { ...log, lostJournal: true } : null
   const intact = new Set<ReplicaId>()
   for (const replica of votersOf(config)) {
-    const isHere = stored.includes(replica)
+    // A log that uses no journal, as on a phone, has lost nothing.
+    const usesJournal = await stored.find((one) => one.replica === replica)?.usesJournal()
     // Some browsers refuse to read a journal that is in use.
-    if (!isHere || (await journals.read({ ensemble: log.ensemble, replica }).catch(swallow())) !== null)
+    if (!usesJournal || (await journals.read({ ensemble: log.ensemble, replica }).catch(swallow())) !== null)
       intact.add(replica)
   }
   if (hasQuorum(config, (id) => intact.has(id))) return null

@@ -28,8 +28,8 @@ export function identityOf(name: string, database: string): Identity | null {
 
 /**
  * The name of the Web Lock that makes a worker the owner of this replica. It is requested before
- * the database is opened for writing, and no worker waits for it. The owner also takes a second
- * lock, `replicaLock`, which other workers wait for to detect the owner's death.
+ * the database is opened for writing, and no worker waits to become the owner. The owner also takes
+ * a second lock, `replicaLock`, which other workers wait for to detect the owner's death.
  */
 export const claimLock = (identity: Identity): string => `${replicaLock(identity)}:claim`
 
@@ -41,6 +41,13 @@ export function claimedBy(lock: string): Identity | null {
   if (!isEnsembleId(ensemble) || !isReplicaId(replica) || String(replica) !== digits) return null
   return { ensemble, replica }
 }
+
+/**
+ * The start of the name of an *offer*: a Web Lock by which a log's owner agrees to be evicted (see
+ * revocable.ts). The owner's incarnation follows. It holds the lock while it has the log open, even
+ * after an eviction.
+ */
+export const offerPrefix = (identity: Identity): string => `${replicaLock(identity)}:offer:`
 
 /**
  * The name of the Web Lock for *adoption*: one tab runs the replicas of this browser's dead tabs,

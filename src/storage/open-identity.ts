@@ -2,25 +2,28 @@
 // one IndexedDB database and one Web Lock. Its *journal* is a separate file with the newest
 // entries.
 
+import { replicaLock } from '../base/liveness-locks.ts'
 import type { Claim, ClaimOptions } from './claim.ts'
 import { deleteDatabase, openDatabase, storageFailed } from './database.ts'
-import { type JournalOptions, openIndexedDbLog } from './indexeddb-txn-log.ts'
+import { answerProbes } from './eviction.ts'
+import { type JournalOptions, type OpenedLog, openIndexedDbLog, TAKEN_OVER } from './indexeddb-txn-log.ts'
 import { OPFS } from './journal-files.ts'
 import { type HeldLock, type Locks, tryIdentity } from './locks.ts'
 import { databaseName, type Identity } from './names.ts'
+import { type Offer, offerLog } from './revocable.ts'
 import type { Database } from './schema.ts'
 
 /**
  * An open log and what it held (`recovered`). `release` closes the log and frees the lock;
  * `discard` also deletes the log.
  */
-export type OpenedIdentity = Pick<Claim, 'log' | 'recovered' | 'mayReopen' | 'release' | 'discard'>
+export type OpenedIdentity = Pick<Claim, 'log' | 'recovered' | 'lock' | 'mayReopen' | 'release' | 'discard'>
 
 /** Opens the log of a replica whose lock the caller holds. Releases the lock if that fails. */
 export async function openIdentity(
   identity: Identity,
   lock: HeldLock,
-  options: Pick<ClaimOptions, 'name' | 'secretTag' | 'onRead' | keyof JournalOptions>,
+  options: Pick<ClaimOptions, 'name' | 'secretTag' | 'onRead' | 'locks' | keyof JournalOptions>,
   databases: IDBFactory,
 ): Promise<OpenedIdentity> {
   const name = databaseName(options.name, identity)
@@ -33,16 +36,35 @@ export async function openIdentity(
     throw storageFailed(`database ${name} holds no identity`)
   }
   const { log, recovered, mayReopen } = opened
+  const offer = options.isRevocable ? await offerOpenLog(options.locks ?? navigator.locks, opened, lock) : null
   const release = async (): Promise<void> => {
     await log.close()
     lock.release()
+    offer?.release()
   }
   const discard = async (): Promise<void> => {
     await log.close()
-    await deleteLog(databases, options, identity)
+    offer?.release()
+    // A tab that has taken the log over may have written to it.
+    if (offer === null || (await offer.isOwner())) await deleteLog(databases, options, identity)
     lock.release()
   }
-  return { log, recovered, mayReopen, release, discard }
+  return { log, recovered, lock: offer?.name ?? replicaLock(identity), mayReopen, release, discard }
+}
+
+/** Lets other tabs take the log over if this worker falls silent, and reports that to its replica. */
+async function offerOpenLog(locks: Locks, { log, recovered }: OpenedLog, claim: HeldLock): Promise<Offer> {
+  const offer = await offerLog(locks, recovered, claim)
+  const stopAnswering = answerProbes(offer.name)
+  log.isOwner = offer.isOwner
+  void claim.stolen?.then(() => log.onlost?.(storageFailed(TAKEN_OVER)))
+  return {
+    ...offer,
+    release() {
+      stopAnswering()
+      offer.release()
+    },
+  }
 }
 
 /**

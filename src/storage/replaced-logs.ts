@@ -24,7 +24,8 @@ export async function deleteReplacedLogs(
 ): Promise<void> {
   const isRelated = (ensemble: EnsembleId): boolean => familyOf(ensemble) === familyOf(opened.ensemble)
   const isRunning = (ensemble: EnsembleId): boolean =>
-    ensemble === opened.ensemble || local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null)
+    ensemble === opened.ensemble ||
+    local.some(({ identity, lock, isStillOpen }) => identity.ensemble === ensemble && (lock === null || isStillOpen))
   const idle = free.filter(({ local: { identity } }) => isRelated(identity.ensemble) && !isRunning(identity.ensemble))
   if (idle.length === 0) return
   const forks = new Map<Identity, Ancestry>()

@@ -3,6 +3,7 @@
 import { swallow } from '../base/debug.ts'
 import { isChromium } from '../base/engine.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
+import { lockRequests } from '../base/lock-requests.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
 /**
@@ -51,7 +52,9 @@ export function freeSpace(wanted: number, least: number = SMALLEST): Promise<num
     if (known >= wanted) return known
     if (!isChromium()) return reported
     // The lock keeps one tab's allocation out of another tab's measurement.
-    return navigator.locks.request(PROBE_FOLDER, { steal: wasBlocked }, () => {
+    const { signal } = lockRequests
+    signal.throwIfAborted()
+    return navigator.locks.request(PROBE_FOLDER, wasBlocked ? { steal: true } : { signal }, () => {
       wasBlocked = false
       return allocate(wanted, least)
     })

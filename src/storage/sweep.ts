@@ -10,7 +10,7 @@ const WEEK_MS = 7 * 24 * 3600 * 1000
  * Returns the unowned logs of the same ensemble that can be deleted when a tab opens `chosen`. A
  * log is deleted only if all of these hold:
  * - Its replica is not a voter in the chosen log's newest configuration, and that is committed.
- * - It is no more recent than the chosen log.
+ * - It is no more recent than the chosen log, and no evicted owner has it open.
  * - Its replica is a voter by its own outdated log, or it was last opened more than a week ago. In
  *   WebKit only the age counts: a reloaded tab may keep a recent log open, and a blocked deletion
  *   would delay every later claim.
@@ -31,6 +31,7 @@ export function unneededLogs(
     (one) =>
       one !== chosen &&
       !one.forked &&
+      !one.local.isStillOpen &&
       one.local.identity.ensemble === local.identity.ensemble &&
       (one.config === null || one.config.zxid <= config.zxid) &&
       !votersOf(config).includes(one.local.identity.replica) &&

@@ -132,6 +132,11 @@ export interface TxnLog {
    * Never rejects. A log without this method counts as unlimited.
    */
   readonly freeSpace?: (wanted: number) => Promise<number>
+  /**
+   * Set if another worker may take this log over while its owner is stopped. Resolves with true if
+   * none had done so when this was called. Never rejects.
+   */
+  isOwner?: () => Promise<boolean>
   /** Deletes the logs of closed tabs that a log at this position makes unnecessary. */
   deleteUnneeded?: (position: LogPosition) => Promise<void>
   /**

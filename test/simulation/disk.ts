@@ -187,6 +187,7 @@ export interface DiskFaults {
 interface Issued {
   readonly land: () => void
   readonly resolve: () => void
+  readonly reject: (error: KeeperError) => void
 }
 
 /**
@@ -256,8 +257,8 @@ export class SimulatedLog implements DatabaseLog {
       this.#failed = true
       return Promise.reject(new KeeperError('StorageFailed', 'the disk is full'))
     }
-    return new Promise((resolve) => {
-      this.#issued.push({ land, resolve })
+    return new Promise((resolve, reject) => {
+      this.#issued.push({ land, resolve, reject })
       if (this.#running === 0) this.#begin()
       this.#onDisk('issue')
     })
@@ -274,10 +275,12 @@ export class SimulatedLog implements DatabaseLog {
     this.#world.after(took, null, () => {
       const done = this.#issued.splice(0, this.#running)
       this.#running = 0
-      for (const { land, resolve } of done) {
-        if (this.#disk.incarnation === this.#incarnation) land()
+      for (const { land, resolve, reject } of done) {
+        const isFenced = this.#disk.incarnation !== this.#incarnation
+        if (!isFenced) land()
         this.#onDisk('stored')
-        this.#world.after(0, this.#owner, resolve)
+        const refuse = (): void => reject(new KeeperError('StorageFailed', 'the log has another owner'))
+        this.#world.after(0, this.#owner, isFenced && !this.#closed ? refuse : resolve)
       }
       if (this.#issued.length > 0 && !this.#closed) this.#begin()
     })

@@ -1,5 +1,6 @@
 import { RestoredRun } from './restored/run.ts'
 import { live } from './run.ts'
+import { TakeoverRun } from './takeover/run.ts'
 import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
 import { SecretRun } from './witness/secret-run.ts'
@@ -11,7 +12,7 @@ import { witnessRun } from './witness/witness-run.ts'
  * with a task queue; browsers that keep files of tasks; jobs; unequal devices; a full quota;
  * holders of a lock that are cut off; disks that are restored from backups;
  * people who open and close pages; a signaling server with the only vote; a change of the secret;
- * and an untimed walk.
+ * tabs that take over from stopped ones; and an untimed walk.
  */
 export const HARNESSES = [
   'zab',
@@ -29,6 +30,7 @@ export const HARNESSES = [
   'visits',
   'witness',
   'secret',
+  'takeover',
   'walk',
 ] as const
 export type Harness = (typeof HARNESSES)[number]
@@ -63,6 +65,10 @@ export async function play(harness: Harness, seed: number): Promise<Outcome> {
   }
   if (harness === 'witness' || harness === 'secret') {
     const report = await (harness === 'secret' ? new SecretRun(seed) : witnessRun(seed)).live()
+    return { ...report, steps: report.events }
+  }
+  if (harness === 'takeover') {
+    const report = await new TakeoverRun(seed).live()
     return { ...report, steps: report.events }
   }
   const report = await live(seed, { profile: harness })

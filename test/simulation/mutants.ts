@@ -14,6 +14,7 @@ import { RESTORED_MUTANTS } from './restored/restored-mutants.ts'
 import { SAFETY_MUTANTS } from './safety-mutants.ts'
 import { SCALE_MUTANTS } from './scale-mutants.ts'
 import { SERVICE_MUTANTS } from './service-mutants.ts'
+import { TAKEOVER_MUTANTS } from './takeover/takeover-mutants.ts'
 import { ACCESS_MUTANTS } from './tasks/access-mutants.ts'
 import { POOL_MUTANTS } from './tasks/pool-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
@@ -47,6 +48,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...JOB_MUTANTS,
   ...DEVICE_MUTANTS,
   ...HOLD_MUTANTS,
+  ...TAKEOVER_MUTANTS,
   ...SAFETY_MUTANTS,
   ...QUIET_MUTANTS,
   ...LATE_LEADER_MUTANTS,

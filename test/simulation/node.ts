@@ -52,7 +52,9 @@ export interface NodeOptions {
   readonly onBroken: (cause: unknown) => void
   /** Called with each notice for the replica's page. */
   readonly onNotice?: (message: string) => void
-  readonly listener?: Pick<ReplicaListener, 'changed' | 'notLeading' | 'delivered'>
+  readonly listener?: Pick<ReplicaListener, 'changed' | 'notLeading' | 'delivered'> & { ended?(): void }
+  /** Set if another tab may take the log over, which then has no journal. See `TxnLog.isOwner`. */
+  readonly isOwner?: (() => Promise<boolean>) | undefined
 }
 
 /**
@@ -82,6 +84,8 @@ export class Node implements Station {
   log: SimulatedLog | null = null
   server: ReplicaServer | null = null
   #position = 0
+  /** That of the latest start. The disk's is higher once another node has opened it. */
+  #incarnation = 0
   /** Closes the connections of clients to the running replica. */
   readonly pipes = new Set<(reason: string, after: number) => void>()
   /** Why the last process ended by itself; null if it did not. */
@@ -107,7 +111,7 @@ export class Node implements Station {
 
   get about(): PeerAbout {
     return {
-      incarnation: this.options.disk.incarnation,
+      incarnation: this.#incarnation,
       browser: this.options.browser,
       format: this.format,
       lasting: this.options.lasting,
@@ -137,7 +141,7 @@ export class Node implements Station {
     this.backlog.length = 0
     this.ended = null
     this.#moveJournal()
-    disk.incarnation++
+    this.#incarnation = ++disk.incarnation
     this.log = new SimulatedLog(world, this, disk, this.options.diskFaults, this.options.onWrite)
     const server = this.#checked(this.options.makeServer())
     this.server = server
@@ -166,6 +170,7 @@ export class Node implements Station {
           if (this.replica === replica) {
             this.ended = why === null ? 'closed' : `${why.code}: ${why.message}`
             this.#gone()
+            this.options.listener?.ended?.()
             if (why !== null && why.code === 'WorkerFailed' && !this.options.lies)
               this.options.onBroken(why.cause ?? why)
           }
@@ -219,6 +224,8 @@ export class Node implements Station {
 
   /** Adds a journal to the log, if the replica's build knows the log format that allows one. */
   #journaled(log: SimulatedLog): TxnLog {
+    const { isOwner } = this.options
+    if (isOwner !== undefined) return Object.assign(log, { isOwner })
     if (this.format < 2) return log
     const { world, disk, diskFaults, onWrite } = this.options
     const random = (): Random => world.random('journal')
@@ -354,7 +361,12 @@ export class Node implements Station {
       // slept. The second sleep has a check of its own.
       if (this.#fellAsleep !== slept) return
       // A leader may go on, if a quorum still follows it.
-      if (slept.role?.kind === 'following' && this.replica?.peer.role === slept.role)
+      // A replica that may have lost its log reads nothing until it knows.
+      if (
+        this.options.isOwner === undefined &&
+        slept.role?.kind === 'following' &&
+        this.replica?.peer.role === slept.role
+      )
         onBroken(new Violation('I15', `replica ${this.id} slept, and goes on in its role`))
     })
   }

@@ -20,6 +20,7 @@ const PORTION: Record<Harness, number> = {
   visits: 20,
   witness: 20,
   secret: 20,
+  takeover: 50,
   walk: 200,
 }
 const FAILURES_MAX = 10

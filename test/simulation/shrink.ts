@@ -2,6 +2,7 @@ import { type Harness, isTaskHarness, TASK_RUNS } from './harness.ts'
 import { RestoredRun } from './restored/run.ts'
 import { live } from './run.ts'
 import type { Shape } from './shape.ts'
+import { TakeoverRun } from './takeover/run.ts'
 import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
 import { SecretRun } from './witness/secret-run.ts'
@@ -34,8 +35,9 @@ export async function playPart(harness: Harness, seed: number, part: Part): Prom
     const { failure, marks } = await TASK_RUNS[harness](seed)
     return { failure, lines: [JSON.stringify(marks)], faults: [], shape: null }
   }
-  if (harness === 'restored') {
-    const { failure, log, faults } = await new RestoredRun(seed, part.only ?? null).live()
+  if (harness === 'restored' || harness === 'takeover') {
+    const Run = harness === 'restored' ? RestoredRun : TakeoverRun
+    const { failure, log, faults } = await new Run(seed, part.only ?? null).live()
     return { failure, lines: log, faults, shape: null }
   }
   if (harness === 'visits' || harness === 'witness' || harness === 'secret') {

@@ -35,6 +35,7 @@ const PORTION: Record<Harness, number> = {
   visits: 20,
   witness: 20,
   secret: 20,
+  takeover: 50,
   walk: 500,
 }
 /** The share of the time that each harness gets. */
@@ -54,6 +55,7 @@ const SHARE: Record<Harness, number> = {
   visits: 1,
   witness: 1,
   secret: 1,
+  takeover: 1,
   walk: 1,
 }
 

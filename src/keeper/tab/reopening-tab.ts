@@ -31,13 +31,15 @@ const OPINION_MS = 1000
 /**
  * A backend that wraps a `Tab` (the page's replica), and replaces it with a new one when the
  * replica has to restart. The client waits meanwhile, and resumes its session if that has not
- * expired. There are four causes:
+ * expired. There are five causes:
  *
  * - The page resumes after the browser has frozen it. Its replica stopped then, as in a crash.
  * - The page returns from the back/forward cache (HTML 7.4.6). Its replica stopped when the user
  *   navigated away ("left" the page).
  * - The replica's storage has failed, as when Safari closes the database of a background page or
  *   aborts a transaction. The replica stopped as in a crash.
+ * - Another tab has taken over the log while this one was stopped, or the page lacks a quorum and
+ *   needs the log of a stopped or dead tab.
  * - The replica has replaced its log with the copy at a signaling server, and then stopped without
  *   a handover, so that a new replica starts from that log.
  */
@@ -232,6 +234,7 @@ export class ReopeningTab implements Backend {
   #attend(tab: Tab): void {
     tab.onleave = this.#left
     tab.onrestart = this.#interrupted
+    tab.onotherlog = this.#changeLog
     tab.onconfirmed = (age) => this.sessionHost.deadline?.confirmed(age)
   }
 
@@ -253,18 +256,23 @@ export class ReopeningTab implements Backend {
     const tab = this.#tab
     const isRunning = tab.failure === null
     if (this.#isCached || (!isRunning && this.#away === null)) return
+    const others = marksOfOthers(this.ensembleId)
+    const hasOtherRun = (): boolean => marksOfOthers(this.ensembleId).join() !== others.join()
     if (keepsReplica) {
-      // No other page can continue without a lone replica that keeps its locks.
-      if (!tab.isAlone) void before('resume', () => this.sessionHost.deadline?.expire())
+      // Another page can continue without a lone replica only by evicting it, and then it records
+      // a session.
+      const wasAlone = tab.isAlone
+      void before('resume', () => {
+        if (!wasAlone || hasOtherRun()) this.sessionHost.deadline?.expire()
+      })
       return
     }
     const session = this.#session === null || this.#over.signal.aborted ? null : tab.session
     const timesOutAt = Date.now() + this.#sessionTimeout
-    const others = marksOfOthers(this.ensembleId)
     session?.mark(timesOutAt)
     const isAlone = session?.isMarked && tab.isAlone && others.every(([, mark]) => mark !== 'open')
     const resumed = before('resume', () => {
-      const hasStoodStill = isAlone && !session.wasEnded && marksOfOthers(this.ensembleId).join() === others.join()
+      const hasStoodStill = isAlone && !session.wasEnded && !hasOtherRun()
       if (session?.wasEnded || (!hasStoodStill && Date.now() >= timesOutAt)) this.#endSession()
       // This also shows the other frozen pages that this one has run.
       session?.mark('open')
@@ -277,7 +285,7 @@ export class ReopeningTab implements Backend {
     tab.freeze()
   }
 
-  /** Starts a replica after a freeze. The first two attempts need no lazy chunk. */
+  /** Starts a replica after a freeze or a takeover. The first two attempts need no lazy chunk. */
   async #resume(): Promise<void> {
     workerFile.prefersCopy = true
     try {
@@ -321,6 +329,13 @@ export class ReopeningTab implements Backend {
         this.#failure = new KeeperError('SessionExpired', message, { cause: error })
       },
     )
+  }
+
+  /** Restarts the replica with the best free log. Every switch of tabs may, so there is no backoff. */
+  readonly #changeLog = (): void => {
+    debug?.('role', 'the replica restarts with another log')
+    this.sessionHost.deadline?.expireIfDue()
+    this.#restart(this.#resume())
   }
 
   /** Restarts a replica whose storage has failed or whose log was replaced. */

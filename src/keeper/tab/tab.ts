@@ -64,6 +64,8 @@ export class Tab implements Backend {
    * log was replaced. If this is null, the end is reported like any failure.
    */
   onrestart: ((why: KeeperError) => void) | null = null
+  /** Replaces `onrestart` if another tab has taken over the log, or a better one has become free. */
+  onotherlog: (() => void) | null = null
   /** Receives the worker's confirmations of the session. See `HoldDeadline.confirmed`. */
   onconfirmed: ((age: number | null) => void) | null = null
   /** The page's latest session. The next Tab takes it over, with its lock if that is still held. */
@@ -363,13 +365,13 @@ export class Tab implements Backend {
    * everything that it acknowledged is on disk. The page continues its session with a new worker,
    * so it keeps the session's lock.
    */
-  #restart(why: KeeperError): void {
+  #restart(why: KeeperError, report = this.onrestart): void {
     if (this.#why !== null) return
-    if (this.onrestart === null || this.#closing) return this.#host.died(why)
+    if (report === null || this.#closing) return this.#host.died(why)
     this.left = this.#closeReplica().then(() => this.#host.terminate())
     this.#quit(true)
     this.#member.close()
-    this.onrestart?.(why)
+    report(why)
     this.#finish(new KeeperError('Closed', why.message), true)
   }
 
@@ -475,6 +477,8 @@ export class Tab implements Backend {
         return this.#listener.progress({ what: 'snapshot', from: 'member', ...event.snapshot })
       case 'logReplaced':
         return this.#restart(new KeeperError('Closed', 'its log was replaced by the server log'))
+      case 'otherLogNeeded':
+        return this.#restart(new KeeperError('Closed', 'it continues with another log'), this.onotherlog)
       case 'ended': {
         if (event.error === null || this.#why !== null) return
         const why = new KeeperError(event.error.code, event.error.message, { path: event.error.path })

@@ -2,9 +2,13 @@ import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { LinkId, ReplicaId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
+import type { Zxid } from '../../base/zxid.ts'
+import { claimedBy } from '../../storage/names.ts'
 import type { Recovered, TxnLog } from '../../storage/txn-log.ts'
 import { aboutOf } from '../../transport/hello.ts'
 import type { Hello } from '../../transport/peer-link.ts'
+import { configOf, configZxid, lastZxid } from '../../zab/history.ts'
+import { isVoter } from '../../zab/membership.ts'
 import type { ReplicaListener, StateChange } from '../api.ts'
 import { localLink } from '../links/local-link.ts'
 import type { Replica } from '../replica.ts'
@@ -38,6 +42,11 @@ export interface AdoptionParts {
   /** All replicas of the ensemble that have a log in this browser. */
   storedReplicas(): Promise<readonly ReplicaId[]>
   /**
+   * The voters of the newest configuration in a free log of this browser, if that is newer than the
+   * zxid `after`. Resolves with null if the logs cannot be examined now.
+   */
+  newerVoters(after: Zxid): Promise<readonly ReplicaId[] | null>
+  /**
    * True if no other tab of this browser runs a replica of the ensemble, or is about to. False if
    * that is unknown.
    */
@@ -48,6 +57,8 @@ export interface AdoptionParts {
   leading(replica: Replica): void
   /** Called when an adopted replica has stopped leading, or has ended. */
   notLeading(replica: Replica): void
+  /** Ends the page's own replica, so that its next worker opens the best free log. */
+  restart(): void
   /** Reports why a vote cannot be adopted. */
   notice(message: string): void
 }
@@ -60,6 +71,8 @@ interface Adopted {
    * the one that was adopted later.
    */
   readonly linked: Set<ReplicaId>
+  /** The replicas that may be needed to elect a leader, by its own log. */
+  electorate: readonly ReplicaId[]
   /** When its vote stopped being needed, in milliseconds. Null while the vote is needed. */
   unneededSince: number | null
   /** When it gets the dispatcher, in milliseconds. Null if it does not lead, or has it already. */
@@ -127,6 +140,8 @@ export class Adoption {
   #unservedSince: number | null
   /** The value of `#unservedSince` when a silent tab was last reported. */
   #reportedWait: number | null = null
+  /** What `newerVoters` has found in this wait, and which logs had owners then. */
+  #surveyed: { readonly owned: string; readonly voters: readonly ReplicaId[] } | null = null
   #adoptedAt = 0
   /** This page adopts nothing until this time, so that other pages can. */
   #pausedUntil = 0
@@ -147,8 +162,8 @@ export class Adoption {
   /** Must be called whenever the state of the page's own replica changes. */
   changed(state: Pick<StateChange, 'serving' | 'electorate' | 'joint'>): void {
     this.#state = state
-    if (state.serving) this.#unservedSince = null
-    else this.#unservedSince ??= this.#parts.now()
+    this.#unservedSince = state.serving ? null : (this.#unservedSince ?? this.#parts.now())
+    if (state.serving) this.#surveyed = null
   }
 
   /** Adopts, links and ends replicas as needed. Must be called regularly. */
@@ -164,8 +179,9 @@ export class Adoption {
     try {
       if (this.#unservedSince !== null && now >= this.#pausedUntil) {
         const unserved = now - this.#unservedSince
-        if (unserved >= this.#waitingTime() || (unserved >= TIMES.adoptAloneAfter && (await this.#areOthersDead())))
-          await this.#adoptAll()
+        const hasWaited = unserved >= this.#waitingTime()
+        if (hasWaited || (unserved >= TIMES.adoptAloneAfter && (await this.#areOthersDead())))
+          await this.#adoptVoters({ readsOtherLogs: hasWaited })
       }
       this.#linkAll()
       await this.#endUnneeded(now)
@@ -237,14 +253,40 @@ export class Adoption {
     this.#right = null
   }
 
-  async #adoptAll(): Promise<void> {
-    const { hello, main } = this.#parts
+  /**
+   * The page's own log may be too old to name the voters: their tabs may still have run when this
+   * one chose it. So the adopted logs are asked too, and with `readsOtherLogs` all free ones.
+   */
+  async #adoptVoters({ readsOtherLogs }: { readonly readsOtherLogs: boolean }): Promise<void> {
     this.#right ??= await this.#parts.acquireRight()
     if (this.#right === null) return
     const electorate = this.#state?.electorate ?? []
     // A tab with an empty log does not know the voters. The logs of the dead tabs do, so all of
     // them are adopted.
-    for (const id of electorate.length > 0 ? electorate : await this.#inTime(this.#parts.storedReplicas)) {
+    if (electorate.length === 0) return this.#adoptAll(await this.#inTime(this.#parts.storedReplicas))
+    const known = this.#adopted.size
+    const named = [...this.#adopted.values()].flatMap((one) => one.electorate)
+    await this.#adoptAll([...new Set([...electorate, ...named])])
+    if (readsOtherLogs && this.#adopted.size === known) await this.#adoptAll(await this.#votersInFreeLogs())
+  }
+
+  /** Reads the free logs, unless the same ones were free the last time. */
+  async #votersInFreeLogs(): Promise<readonly ReplicaId[]> {
+    const { main, locks, newerVoters } = this.#parts
+    const { held = [] } = await locks.query()
+    const owned = held
+      .flatMap(({ name = '' }) => claimedBy(name)?.replica ?? [])
+      .sort()
+      .join()
+    if (this.#surveyed?.owned === owned) return this.#surveyed.voters
+    const voters = await this.#inTime(() => newerVoters(configZxid(main.peer.history)))
+    if (voters !== null) this.#surveyed = { owned, voters }
+    return voters ?? []
+  }
+
+  async #adoptAll(ids: readonly ReplicaId[]): Promise<void> {
+    const { hello, main } = this.#parts
+    for (const id of ids) {
       if (id === hello.replica || this.#adopted.has(id)) continue
       // A link within this browser does not prove that its tab is alive, because a MessagePort
       // reports no crash. The replica's lock decides.
@@ -310,7 +352,9 @@ export class Adoption {
 
   #adopt(id: ReplicaId, source: AdoptedLog): void {
     const replica = this.#parts.make(source, {
-      changed: () => undefined,
+      changed: ({ electorate }) => {
+        adopted.electorate = electorate
+      },
       leading: () => {
         adopted.dispatchesAt = this.#parts.now() + HANDOVER_MS
       },
@@ -328,7 +372,14 @@ export class Adoption {
     this.#adoptedAt = this.#parts.now()
     const { incarnation } = source.recovered
     const hello = { ...this.#parts.hello, replica: id, incarnation, adopted: true }
-    const adopted: Adopted = { replica, hello, linked: new Set(), unneededSince: null, dispatchesAt: null }
+    const adopted: Adopted = {
+      replica,
+      hello,
+      linked: new Set(),
+      electorate: [],
+      unneededSince: null,
+      dispatchesAt: null,
+    }
     this.#adopted.set(id, adopted)
     replica.start()
   }
@@ -375,16 +426,34 @@ export class Adoption {
 
   /**
    * Releases the adopted replicas if they have not led to a quorum here, but only if another page
-   * of this browser can adopt them.
+   * of this browser can adopt them. A page that is linked only to other devices restarts instead,
+   * to open the best log as its own replica, which they can reach.
    */
   async #giveBack(now: number): Promise<void> {
     const { hello, main } = this.#parts
     const waitingTime = UNSERVED_MS + (hello.replica % 8) * 1000
     if (this.#adopted.size === 0 || this.#unservedSince === null) return
     if (now - Math.max(this.#adoptedAt, this.#unservedSince) < waitingTime) return
-    const { links } = main.peer
-    if (![...links.values()].some(({ about }) => about.browser === hello.browser && about.adopted !== true)) return
+    const pages = [...main.peer.links.values()].filter(({ about }) => about.adopted !== true)
+    if (!pages.some(({ about }) => about.browser === hello.browser)) {
+      if (pages.length > 0 && this.#hasBetterLog()) this.#parts.restart()
+      return
+    }
     this.#pausedUntil = now + waitingTime
     for (const { replica } of [...this.#adopted.values()]) await replica.close()
+  }
+
+  /** True if a new worker would prefer an adopted log: a voter's to an observer's, else a longer one. */
+  #hasBetterLog(): boolean {
+    const own = this.#parts.main.peer
+    const peers = [own, ...[...this.#adopted.values()].map(({ replica }) => replica.peer)]
+    const newest = peers.reduce((a, b) => (configZxid(b.history) > configZxid(a.history) ? b : a))
+    const votes = ({ options }: typeof own): number => Number(isVoter(configOf(newest.history), options.id))
+    return peers.some(
+      (one) =>
+        (votes(one) - votes(own) ||
+          one.currentEpoch - own.currentEpoch ||
+          lastZxid(one.history) - lastZxid(own.history)) > 0,
+    )
   }
 }

@@ -320,6 +320,11 @@ export type WorkerEvent =
    */
   | { readonly kind: 'logReplaced' }
   /**
+   * The replica has ended without a goodbye, because another tab has taken over its log, or because
+   * a better log has become free. The page must start a new worker.
+   */
+  | { readonly kind: 'otherLogNeeded' }
+  /**
    * The last event in all other cases. `mayRestart` is true after a storage failure that may be
    * temporary. A new worker can open the log once this worker has released its lock.
    */

@@ -1,4 +1,5 @@
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import type { Zxid } from '../../base/zxid.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
 import type { Server } from '../../sessions/server.ts'
 import type { Claim } from '../../storage/claim.ts'
@@ -16,6 +17,7 @@ import type { NewestTree } from './newest-tree.ts'
 import type { HeldFiles, StartOptions, WorkerEvent } from './service-api.ts'
 import type { SetAsideStore } from './set-aside-copies.ts'
 import type { SiblingWatcher } from './sibling-watcher.ts'
+import type { Takeover } from './takeover.ts'
 
 /** What the store of the tasks' files needs to know of the replica. */
 export interface FilesContext {
@@ -34,11 +36,7 @@ export interface FilesContext {
 }
 
 /** A replica id that this worker has locked, with its log open. */
-export interface ClaimedReplica
-  extends Pick<Claim, 'log' | 'recovered' | 'browser' | 'founded' | 'joinsUnused' | 'release' | 'discard'> {
-  /** The name of the lock that the worker holds until it closes or dies. */
-  readonly lock: string
-}
+export type ClaimedReplica = Omit<Claim, 'mayReopen'>
 
 /** The store for the content of task files, which is kept outside the replica's log. */
 export interface TaskFiles {
@@ -64,6 +62,8 @@ export interface ServiceParts {
   ): Promise<AdoptedLog | null>
   /** The replicas of this ensemble that have a log in this browser. */
   storedReplicas(options: StartOptions, ensemble: EnsembleId): Promise<readonly ReplicaId[]>
+  /** See `newerVoters` in storage/claim.ts. */
+  newerVoters(options: StartOptions, ensemble: EnsembleId, after: Zxid): Promise<readonly ReplicaId[] | null>
   /** Creates an empty state machine: the tree and its sessions. */
   server(): ReplicaServer
   platform(): Platform
@@ -71,6 +71,8 @@ export interface ServiceParts {
   readonly locks: LockManager
   /** Omitted if this replica stores no task files. */
   files?(context: FilesContext): TaskFiles
+  /** Cancels the lock requests of the storage and the files, now and later (see base/lock-requests.ts). */
+  endLockRequests?(): void
   /** Ends this worker. */
   exit(): void
   /**
@@ -85,6 +87,8 @@ export interface Running {
   readonly ensemble: EnsembleId
   /** See `Claim.mayReopen`. */
   readonly mayReopen: (() => boolean) | undefined
+  /** See `TxnLog.isOwner`. */
+  readonly isOwner: (() => Promise<boolean>) | undefined
   readonly platform: Platform
   readonly replica: Replica
   readonly server: ReplicaServer & Partial<Pick<Server, 'needsCleanup'>>
@@ -113,6 +117,8 @@ export interface Running {
   readonly deadSessions: DeadSessionCloser
   /** Runs the replicas of dead tabs while their votes are needed. */
   readonly adoption: Adoption
+  /** Frees the logs of stopped tabs. Null unless this worker offers its own log too. */
+  readonly takeover: Takeover | null
   readonly files: TaskFiles | null
   /** Forwards channel messages between pages. */
   readonly relay: ChannelRelay

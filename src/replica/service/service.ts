@@ -8,6 +8,7 @@ import type { LinkBinding } from '../../base/link.ts'
 import { sessionLock } from '../../base/liveness-locks.ts'
 import type { Claim } from '../../storage/claim.ts'
 import type { StoredCopy } from '../../storage/copies.ts'
+import { browserEviction } from '../../storage/eviction.ts'
 import { OPFS } from '../../storage/journal-files.ts'
 import { type Locks, tryLock } from '../../storage/locks.ts'
 import { adoptionLock } from '../../storage/names.ts'
@@ -29,6 +30,7 @@ import type { HeldFiles, ReplicaService, Started, StartOptions, WitnessWrite, Wo
 import type { ClaimedReplica, Running, ServiceParts } from './service-parts.ts'
 import { SetAsideStore } from './set-aside-copies.ts'
 import { abandonedSessions, hasPage, hasSibling, isOnlyReplica, SiblingWatcher } from './sibling-watcher.ts'
+import { Takeover } from './takeover.ts'
 import { isUnused } from './unused-ensemble.ts'
 import { after } from './worker-platform.ts'
 
@@ -52,9 +54,10 @@ const OTHER_HISTORY =
  * documents the methods.
  *
  * It also runs the replica's helpers: SiblingWatcher detects dead tabs of this browser, Adoption
- * runs their replicas while their votes are needed, and Witness runs the voter whose log is at a
- * signaling server. ServerLogSync copies the log to and from such servers. Introducer forwards the
- * signals that set up links, and ChannelRelay the unstored messages between pages.
+ * runs their replicas while their votes are needed, and Takeover frees the logs of stopped tabs.
+ * Witness runs the voter whose log is at a signaling server, and ServerLogSync copies the log to
+ * and from such servers. Introducer forwards the signals that set up links, and ChannelRelay the
+ * unstored messages between pages.
  *
  * A page "says goodbye" when it announces a graceful shutdown.
  */
@@ -65,6 +68,10 @@ export class Service implements ReplicaService {
   readonly #post: Parts['post']
   /** The replica that has this worker's task dispatcher: the page's own, or an adopted one. */
   #dispatching: Replica | null = null
+  /** True once the replica ends so that the page's next worker opens a better log. */
+  #wantsOtherLog = false
+  /** True once the page is being left or frozen. */
+  #isLeaving = false
   readonly #stops: (() => void)[] = []
 
   constructor(parts: Parts) {
@@ -216,9 +223,17 @@ export class Service implements ReplicaService {
   }
 
   async freeze(): Promise<void> {
-    const { replica, siblings } = this.#running
+    this.#endLockRequests()
+    this.#running.replica.pageFreezes()
+  }
+
+  /** No lock may be granted to a worker that is about to be frozen. */
+  #endLockRequests(): void {
+    const { siblings, takeover } = this.#running
+    this.#isLeaving = true
     siblings.stop()
-    replica.pageFreezes()
+    takeover?.stop()
+    this.#parts.endLockRequests?.()
   }
 
   async hasTasks(session: string): Promise<boolean> {
@@ -234,8 +249,8 @@ export class Service implements ReplicaService {
 
   /** Called when the page is closing. `returns` is true if the browser may restore it later. */
   async leave(session: string | null, returns: boolean): Promise<void> {
-    const { replica, relay, deadSessions, siblings, browser, platform, release } = this.#running
-    siblings.stop()
+    const { replica, relay, deadSessions, browser, platform, release } = this.#running
+    this.#endLockRequests()
     relay.close()
     void this.keepSession(null, false)
     const id = session === null ? null : sessionFromHex(session)
@@ -268,7 +283,8 @@ export class Service implements ReplicaService {
   }
 
   async #end(): Promise<void> {
-    const { replica, relay, adoption } = this.#running
+    const { replica, relay, adoption, takeover } = this.#running
+    takeover?.stop()
     relay.close()
     await replica.close()
     await adoption.close()
@@ -352,6 +368,10 @@ export class Service implements ReplicaService {
       this.#post,
       options.linkKey ? { key: options.linkKey, entropy: (length) => platform.entropy(length) } : null,
     )
+    const restart = (): void => {
+      this.#wantsOtherLog = true
+      void replica.abandon()
+    }
     const adoption = new Adoption({
       hello,
       main: replica,
@@ -363,6 +383,8 @@ export class Service implements ReplicaService {
       notLeading: (adopted) => this.#stopDispatcher(adopted),
       notice: (message) => this.#post({ kind: 'notice', code: 'NoQuorum', message, peer: null }),
       storedReplicas: () => this.#parts.storedReplicas(options, ensemble),
+      newerVoters: (zxid) => this.#parts.newerVoters(options, ensemble, zxid),
+      restart,
       isAlone: () => isOnlyReplica(this.#parts.locks, options.ensemble, { ensemble, replica: self }),
       make: (adopted, listener) =>
         new Replica({
@@ -377,6 +399,15 @@ export class Service implements ReplicaService {
           voters: options.voters,
         }),
     })
+    const { isOwner } = claim.log
+    const takeover = isOwner
+      ? new Takeover({
+          ...browserEviction(this.#parts.locks, options.ensemble, { ensemble, replica: self }),
+          peer: replica.peer,
+          now: () => platform.now(),
+          restart,
+        })
+      : null
     const witness = new Witness({ ensemble, main: replica, server, browser, platform })
     const newest = options.offline
       ? new NewestTree({
@@ -392,6 +423,7 @@ export class Service implements ReplicaService {
     this.#started = {
       ensemble,
       mayReopen,
+      isOwner,
       platform,
       replica,
       server,
@@ -406,6 +438,7 @@ export class Service implements ReplicaService {
       siblings,
       deadSessions,
       adoption,
+      takeover,
       files,
       relay,
       browser,
@@ -418,6 +451,7 @@ export class Service implements ReplicaService {
       () => newest?.close(),
       () => relay.close(),
       () => siblings.stop(),
+      () => takeover?.stop(),
       platform.every(TICK_MS, () => {
         witness.look()
         // The hidden page of a caught-up observer gets only every fourth tick.
@@ -428,8 +462,7 @@ export class Service implements ReplicaService {
       platform.every(LOCKS_EVERY_MS, () => {
         siblings.ticked().catch(swallow())
         deadSessions.repeat()
-        // A failed adoption is retried on a later tick.
-        adoption.look().catch(swallow())
+        this.#lookForVotes()
       }),
     )
     replica.start()
@@ -459,7 +492,7 @@ export class Service implements ReplicaService {
           introducer.voters = state.electorate
           adoption.changed(state)
           witness.look()
-          if (!state.serving) after(platform, TIMES.adoptAloneAfter, () => void adoption.look().catch(swallow()))
+          if (!state.serving) after(platform, TIMES.adoptAloneAfter, () => this.#lookForVotes())
         }
         this.#post({ kind: 'changed', state })
       },
@@ -482,11 +515,26 @@ export class Service implements ReplicaService {
         this.#started?.witness.end('the page has ended')
         // The replica has ended in order to restart from a signaling server's log.
         if (why === null && this.#started?.serverLog.hasReplacedLog) return this.#post({ kind: 'logReplaced' })
-        const error = why === null ? null : errorData(why)
-        const mayRestart = error?.code === 'StorageFailed' && this.#started?.mayReopen?.() === true
-        this.#post({ kind: 'ended', error, mayRestart })
+        void this.#reportEnd(why)
       },
     }
+  }
+
+  async #reportEnd(why: KeeperError | null): Promise<void> {
+    const hasFailed = why?.code === 'StorageFailed'
+    const isOwner = this.#started?.isOwner
+    if (this.#wantsOtherLog || (hasFailed && isOwner && !(await isOwner())))
+      return this.#post({ kind: 'otherLogNeeded' })
+    const mayRestart = hasFailed && this.#started?.mayReopen?.() === true
+    this.#post({ kind: 'ended', error: why && errorData(why), mayRestart })
+  }
+
+  /** Looks for the votes of dead and stopped tabs. What fails is retried on a later tick. */
+  #lookForVotes(): void {
+    if (this.#isLeaving) return
+    const { adoption, takeover } = this.#running
+    adoption.look().catch(swallow())
+    takeover?.look().catch(swallow())
   }
 
   #startDispatcher(leader: Replica): void {

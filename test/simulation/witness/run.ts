@@ -1,45 +1,23 @@
-import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
+import type { SessionId } from '../../../src/base/ids.ts'
 import { formatZxid, type Zxid } from '../../../src/base/zxid.ts'
-import { readEnd, readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
+import { readEnd } from '../../../src/replica/server-log/records.ts'
 import { isPart } from '../../../src/replica/server-log/server-log-sync.ts'
-import type { ServerOrder } from '../../../src/sessions/orders.ts'
-import { decodeEntries } from '../../../src/zab/entry-codec.ts'
 import { Checkers } from '../checkers.ts'
-import { type DiskState, emptyDisk, hasEntry } from '../disk.ts'
+import { hasEntry } from '../disk.ts'
 import type { Node } from '../node.ts'
 import { NumberServer } from '../number-server.ts'
 import type { Random } from '../random.ts'
+import { SyncingServer } from '../syncing-server.ts'
 import { Violation } from '../violation.ts'
 import type { LogServer } from './log-server.ts'
 import { Scene, type WitnessReport } from './scene.ts'
 import { isServed, votesThere } from './states.ts'
-import { blocksOf, type KeptState } from './stored-records.ts'
+import { blocksOf } from './stored-records.ts'
+import { WitnessDisks } from './witness-disks.ts'
 
 const ROUNDS = 3
 /** Within so many milliseconds all pages are served when all is well. */
 const TOGETHER_WITHIN = 30_000
-
-/** A server whose clients also ask for syncs. */
-class SyncingServer extends NumberServer {
-  onSync: (tag: number) => void = () => undefined
-  onApplied: (zxid: Zxid) => void = () => undefined
-
-  override apply(zxid: Zxid, txn: Uint8Array): readonly ServerOrder[] {
-    const orders = super.apply(zxid, txn)
-    this.onApplied(zxid)
-    return orders
-  }
-
-  /** A negative number asks for a sync. */
-  override endSession(session: SessionId): readonly ServerOrder[] {
-    return session < 0n ? [{ kind: 'sync', tag: Number(-session) }] : super.endSession(session)
-  }
-
-  override synced = (tag: number): readonly ServerOrder[] => {
-    this.onSync(tag)
-    return []
-  }
-}
 
 /**
  * Pages on several devices share an ensemble, whose only vote is at a signaling server that forgets
@@ -56,12 +34,9 @@ class SyncingServer extends NumberServer {
  */
 export class WitnessRun {
   readonly #scene: Scene
-  /** What each witness has at the servers, as a disk. */
-  readonly #disks = new Map<ReplicaId, DiskState>()
-  /** The last record of each that was read. */
-  readonly #read = new Map<DiskState, ServerLogRecord>()
+  readonly #witnesses = new WitnessDisks()
   readonly #checkers = new Checkers(
-    () => [...this.#scene.nodes.map(({ options }) => options.disk), ...this.#disks.values()],
+    () => [...this.#scene.nodes.map(({ options }) => options.disk), ...this.#witnesses.disks.values()],
     () => this.#scene.nodes.flatMap(({ replica }) => replica?.peer ?? []),
   )
   /** The highest zxid that any replica has applied. */
@@ -76,7 +51,7 @@ export class WitnessRun {
       checkers: this.#checkers,
       makeServer: (node) => (node === null ? new NumberServer() : this.#makeServer(node)),
       check: (node) => this.#check(node),
-      stored: (_, state) => this.#stored(state),
+      stored: (_, state) => this.#witnesses.stored(state),
       written: () => this.#checkers.committed,
     })
     this.#scene = scene
@@ -202,22 +177,6 @@ export class WitnessRun {
     replica?.endSession(BigInt(-tag) as SessionId)
   }
 
-  #stored({ records }: KeptState): void {
-    const { ensemble, witness, epoch, after } = readEnd(records.at(-1)?.end as string)
-    if (witness === undefined) return
-    const disk = this.#disks.get(witness.replica) ?? emptyDisk(ensemble as EnsembleId, witness.replica, [])
-    this.#disks.set(witness.replica, disk)
-    const record = records.at(-1) as ServerLogRecord
-    const isNext = records.at(-2) !== undefined && records.at(-2) === this.#read.get(disk)
-    this.#read.set(disk, record)
-    if (record.snapshot || after !== undefined || !isNext) {
-      const { base, config, entries } = readRecords(records, true)
-      Object.assign(disk, { base, baseConfig: config, entries })
-    } else for (const part of record.content) disk.entries.push(...decodeEntries(part))
-    disk.currentEpoch = epoch
-    Object.assign(disk, { acceptedEpoch: witness.accepted, demoted: witness.demoted })
-  }
-
   #check(node: Node): void {
     const { replica, options } = node
     if (replica === null) return
@@ -225,7 +184,7 @@ export class WitnessRun {
     const witness = this.#scene.pages.get(node)?.witness.peer
     const { role } = replica.peer
     if (witness == null || role.kind !== 'leading') return
-    const disk = this.#disks.get(witness.options.id)
+    const disk = this.#witnesses.disks.get(witness.options.id)
     const acked = role.learners.get(witness.options.id)?.acked ?? 0
     if (acked > 0 && (disk === undefined || !hasEntry(disk, acked as Zxid)))
       throw new Violation('W3', `replica ${node.id} counts ${formatZxid(acked as Zxid)}, which is not at the server`)

@@ -399,3 +399,54 @@ test.each(['hands over', 'is closed'])('an adopted leader has the dispatcher unt
   else await time.until(() => last.replica.peer.role.kind === 'leading')
   expect(last.dispatching).toBeNull()
 })
+
+/** Tab 3 dies, and only afterwards the only vote moves from 1 to 2. Then those two die too. */
+async function voteMovesUnseen() {
+  const time = new VirtualTime()
+  const tabs = [1, 2, 3].map((id) => new Tab(time, id, { voters: 1, browser: 'the browser' })) as [Tab, Tab, Tab]
+  const [first, second, third] = tabs
+  await link(first, third)
+  await time.advance(100)
+  die(third)
+  await link(first, second)
+  await time.advance(3000)
+  await during(time, first.replica.close())
+  await during(time, second.client().create('/late'))
+  die(...tabs)
+  expect(configOf(third.replica.peer.history)?.voters).not.toContain(2)
+  return { time, disks: tabs.map(({ disk }) => disk) }
+}
+
+test.each(['still stored', 'deleted'])(
+  'a tab with an old log finds the voter, if the log of the former one is %s',
+  async (former) => {
+    const { time, disks } = await voteMovesUnseen()
+    const last = new LastTab(time, 3, disks)
+    if (former === 'deleted') last.unreadable.set(1, 'NoNode')
+    await time.until(() => last.adopted.has(2))
+    expect(await during(time, last.client().exists('/late'))).not.toBeNull()
+  },
+)
+
+test('a waiting tab reads the free logs again only when another one has become free', async () => {
+  const { time, disks } = await voteMovesUnseen()
+  const last = new LastTab(time, 3, disks)
+  last.unreadable.set(1, 'NoNode')
+  last.frozen.add(2)
+  await time.advance(20_000)
+  expect(last.surveys).toBe(1)
+  last.frozen.delete(2)
+  await time.until(() => last.adopted.has(2))
+})
+
+test('a tab without a vote restarts if its adopted voter is needed together with another device', async () => {
+  const time = new VirtualTime()
+  const [first, second, third] = (await allVoters(time, 3)) as [Tab, Tab, Tab]
+  const newcomer = new Tab(time, 4)
+  die(first, second, third)
+  const last = new LastTab(time, 4, [first.disk, newcomer.disk])
+  await time.advance(30_000)
+  expect([last.adopted.has(1), last.restarts]).toEqual([true, 0])
+  await link(last, second)
+  await time.until(() => last.restarts > 0)
+})

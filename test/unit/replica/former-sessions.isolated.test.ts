@@ -32,6 +32,7 @@ async function page(
     claim: async () => ({ ...(await claim()), lock: 'its lock' }),
     adopt: async () => null,
     storedReplicas: (_, ensemble) => storedReplicas('shop', ensemble, databases),
+    newerVoters: async () => [],
     server: () => new Server(),
     post: (event) => port1.postMessage(event),
     platform: workerPlatform,

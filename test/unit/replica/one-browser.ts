@@ -2,6 +2,7 @@ import { type ErrorCode, KeeperError } from '../../../src/base/errors.ts'
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import { TIMES } from '../../../src/base/limits.ts'
 import type { Client } from '../../../src/client/client.ts'
+import { votersOfEntry } from '../../../src/replica/bootstrap.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { type AdoptedLog, Adoption } from '../../../src/replica/service/adoption.ts'
 import { Server } from '../../../src/sessions/server.ts'
@@ -51,6 +52,9 @@ export class LastTab {
   /** The adopted replica that has the task dispatcher. */
   dispatching: Replica | null = null
   readonly notices: string[] = []
+  /** How often the free logs were read, and how often the page was asked to restart. */
+  surveys = 0
+  restarts = 0
   readonly #time: VirtualTime
 
   /** `held`: the identities that workers of this browser run. */
@@ -132,6 +136,18 @@ export class LastTab {
         return { log, recovered: log.recover(), release }
       },
       storedReplicas: async () => disks.map(({ replica }) => replica).filter((one) => !this.elsewhere.has(one)),
+      newerVoters: async (after) => {
+        this.surveys += 1
+        const free = disks.filter(({ replica }) => ![this.frozen, held, this.elsewhere].some((set) => set.has(replica)))
+        const configs = free.flatMap(({ entries }) =>
+          entries.filter(({ kind, zxid }) => kind === 'config' && zxid > after),
+        )
+        const [newest] = configs.sort((a, b) => b.zxid - a.zxid)
+        return newest === undefined ? [] : votersOfEntry(newest)
+      },
+      restart: () => {
+        this.restarts += 1
+      },
       leading: (replica) => {
         this.dispatching = replica
       },

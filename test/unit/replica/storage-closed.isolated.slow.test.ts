@@ -30,6 +30,7 @@ async function worker(here: ReturnType<typeof browser>, join: Parameters<Service
       },
       adopt: async () => null,
       storedReplicas: (_, ensemble) => storedReplicas('shop', ensemble, here.databases),
+      newerVoters: async () => [],
       server: () => new Server(),
       post: (event) => port1.postMessage(event),
       platform: workerPlatform,

@@ -7,6 +7,7 @@ import { MemoryJournals } from './journals.ts'
 
 test.each([
   ['is demoted if the other voters have their journals', 1, [1, 2, 3], [2, 3], null],
+  ['is demoted if the other voters use no journal, as on a phone', 1, [1, -2, -3], [], null],
   ['is demoted if the other voters are in other browsers', 1, [1], [], null],
   ['waits for longer logs if no quorum could readmit it', 1, [1, 2, 3], [2], true],
   ['continues immediately if it has no vote', 4, [4], [], undefined],
@@ -16,6 +17,8 @@ test.each([
   const log = { ...new MemoryTxnLog(tabs[0].disk).recover(), replica: replica as ReplicaId }
   const journals = new MemoryJournals()
   for (const id of intact) await journals.open({ ensemble: ENSEMBLE, replica: id as ReplicaId })
-  const continued = await withoutJournal(log, stored as ReplicaId[], journals, false)
+  // A negative id stands for a log without a journal.
+  const logs = stored.map((id) => ({ replica: Math.abs(id) as ReplicaId, usesJournal: async () => id > 0 }))
+  const continued = await withoutJournal(log, logs, journals, false)
   expect(continued === null ? null : continued.copied).toBe(copied)
 })

@@ -1,0 +1,70 @@
+import { TIMES } from '../../base/limits.ts'
+import type { Eviction } from '../../storage/eviction.ts'
+import type { OfferedLog } from '../../storage/revocable.ts'
+import { configOf } from '../../zab/history.ts'
+import type { Peer } from '../../zab/peer.ts'
+import { votesAtServer } from '../../zab/witness.ts'
+
+export interface TakeoverParts extends Eviction {
+  /** The core of the page's own replica. */
+  readonly peer: Readonly<Peer>
+  now(): number
+  /** Ends the page's replica without a goodbye, so that the page starts a new one. */
+  restart(): void
+}
+
+/**
+ * A blocked log is probed again after this many milliseconds. The probe is a transaction too, which
+ * would block the other tab if the user switched to it just then.
+ */
+const BLOCKED_PAUSE_MS = 3 * TIMES.establish
+
+/**
+ * Frees the logs of this browser's stopped tabs when a visible page has no leader. It evicts all
+ * silent owners, because its own log may be too old to name the voters. The page then restarts like
+ * the first tab after a crash of the browser: it opens the best log, and adopts the other voters.
+ */
+export class Takeover {
+  readonly #parts: TakeoverParts
+  /** When each blocked log may be probed again, by its offer. */
+  readonly #blockedUntil = new Map<string, number>()
+  #state: 'idle' | 'looking' | 'stopped' = 'idle'
+
+  constructor(parts: TakeoverParts) {
+    this.#parts = parts
+  }
+
+  /** Must be called regularly. */
+  async look(): Promise<void> {
+    if (this.#state !== 'idle' || !this.#isNeeded) return
+    const { offeredLogs, evict, restart } = this.#parts
+    this.#state = 'looking'
+    try {
+      const logs = await offeredLogs()
+      const verdicts = await Promise.all(logs.map((log) => this.#isAbandoned(log)))
+      const abandoned = logs.filter((_, at) => verdicts[at])
+      if (abandoned.length > 0 && this.#isNeeded && (await evict(abandoned))) restart()
+    } finally {
+      if (this.#state === 'looking') this.#state = 'idle'
+    }
+  }
+
+  stop(): void {
+    this.#state = 'stopped'
+  }
+
+  /** A vote at a signaling server needs no other tab. */
+  get #isNeeded(): boolean {
+    const { role, visibility, history } = this.#parts.peer
+    const hasLeader = role.kind !== 'looking' && role.phase !== 'discovery'
+    return this.#state !== 'stopped' && !hasLeader && !visibility.hidden && !votesAtServer(configOf(history))
+  }
+
+  async #isAbandoned(log: OfferedLog): Promise<boolean> {
+    const { now, isSilent, isBlocked } = this.#parts
+    if (now() < (this.#blockedUntil.get(log.offer) ?? 0) || !(await isSilent(log)) || !this.#isNeeded) return false
+    if (!(await isBlocked(log))) return true
+    this.#blockedUntil.set(log.offer, now() + BLOCKED_PAUSE_MS)
+    return false
+  }
+}

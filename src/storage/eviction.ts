@@ -1,0 +1,77 @@
+// Finds out whether the owner of an offered log still runs, and whether its log can be opened.
+// revocable.ts has the Web Locks of an eviction.
+
+import { unwrap } from 'idb'
+import { openDatabase } from './database.ts'
+import type { Locks } from './locks.ts'
+import { databaseName, type Identity } from './names.ts'
+import { evictOwners, type OfferedLog, offeredLogs } from './revocable.ts'
+
+/** How long a running worker, or a database that nobody blocks, may take to answer, in milliseconds. */
+const ANSWER_MS = 1000
+
+/** The steps of an eviction, for one worker. */
+export interface Eviction {
+  /** Lists the logs that other workers of this browser own and offer. */
+  offeredLogs(): Promise<readonly OfferedLog[]>
+  isSilent(log: OfferedLog): Promise<boolean>
+  /** Resolves with true if the owner was stopped inside a transaction. */
+  isBlocked(log: OfferedLog): Promise<boolean>
+  /** Resolves with true if it has freed any of these logs. */
+  evict(logs: readonly OfferedLog[]): Promise<boolean>
+}
+
+/** Returns the steps for the owner of `self`, in the ensemble called `name`. */
+export const browserEviction = (locks: Locks, name: string, self: Identity): Eviction => ({
+  offeredLogs: () => offeredLogs(locks, self),
+  isSilent: ({ offer }) => isSilent(offer),
+  isBlocked: ({ identity }) => isBlocked(indexedDB, databaseName(name, identity)),
+  evict: (logs) => evictOwners(locks, name, logs),
+})
+
+/** Answers the probes of the offer with this name, until the returned function is called. */
+export function answerProbes(offer: string): () => void {
+  const channel = new BroadcastChannel(offer)
+  channel.onmessage = () => channel.postMessage(true)
+  return () => channel.close()
+}
+
+/** Resolves with true if the worker that has made this offer does not answer. */
+function isSilent(offer: string): Promise<boolean> {
+  const channel = new BroadcastChannel(offer)
+  return goesUnanswered((answered) => {
+    // The probes of other tabs arrive here too.
+    channel.onmessage = ({ data }) => data && answered()
+    channel.postMessage(false)
+  }).finally(() => channel.close())
+}
+
+/** Resolves with true if an unfinished transaction keeps a new owner from opening this database. */
+async function isBlocked(databases: IDBFactory, name: string): Promise<boolean> {
+  const db = unwrap(await openDatabase(databases, name))
+  try {
+    const tx = db.transaction(['state', 'log', 'snapshot'], 'readwrite')
+    let isWaiting = true
+    await goesUnanswered((answered) => {
+      const request = tx.objectStore('state').count()
+      request.onsuccess = request.onerror = () => {
+        isWaiting = false
+        answered()
+      }
+    })
+    // If it stayed in the queue, it would block the owner once this tab is the stopped one.
+    if (isWaiting) tx.abort()
+    return isWaiting
+  } finally {
+    db.close()
+  }
+}
+
+/** Resolves with false if `ask` gets its answer in time, or if this worker was stopped meanwhile. */
+function goesUnanswered(ask: (answered: () => void) => void): Promise<boolean> {
+  const began = Date.now()
+  return new Promise((resolve) => {
+    setTimeout(() => resolve(Date.now() - began < 2 * ANSWER_MS), ANSWER_MS)
+    ask(() => resolve(false))
+  })
+}

@@ -1,0 +1,107 @@
+// Moves a log's Web Locks away from a worker that has stopped without releasing them. An owner
+// agrees to that by holding a further lock, its *offer*. To *evict* it is to steal and release its
+// other locks, after which the log is free, as if its tab had crashed. docs/protocol.md, "Taking
+// over from a silent tab", explains why that is safe.
+
+import { swallow } from '../base/debug.ts'
+import { replicaLock } from '../base/liveness-locks.ts'
+import { type HeldLock, holderOf, type Locks, stealLock, tryLock, waitForLock } from './locks.ts'
+import { adoptionLock, bootstrapLock, claimedBy, claimLock, type Identity, offerPrefix } from './names.ts'
+import type { Recovered } from './txn-log.ts'
+
+export interface Offer extends HeldLock {
+  /** The name of the offer's lock. */
+  readonly name: string
+  /** See `TxnLog.isOwner`. It also works after `release`. */
+  isOwner(): Promise<boolean>
+}
+
+/** Another worker's log, which that worker has offered. */
+export interface OfferedLog {
+  readonly identity: Identity
+  readonly offer: string
+}
+
+/**
+ * Offers a log whose `claim` this worker holds. The log must be open, fenced by a mark and without
+ * a journal, because the worker may continue at any step after it was evicted.
+ */
+export async function offerLog(
+  locks: Locks,
+  log: Pick<Recovered, keyof Identity | 'incarnation'>,
+  claim: HeldLock,
+): Promise<Offer> {
+  const name = `${offerPrefix(log)}${log.incarnation}`
+  const lockName = claimLock(log)
+  const { release } = await waitForLock(locks, name, undefined)
+  const self = holderOf(await locks.query(), name)
+  let wasStolen = false
+  void claim.stolen?.then(() => {
+    wasStolen = true
+  })
+  // The query sees a theft that has not been reported yet. The report remains if this worker has
+  // taken the free lock again, as it does when it looks for logs to delete.
+  const isOwner = async (): Promise<boolean> => holderOf(await locks.query(), lockName) === self && !wasStolen
+  return { name, release, isOwner: () => isOwner().catch(swallow(false)) }
+}
+
+/** Lists the logs of `self`'s ensemble whose present owners, other than this worker, offer them. */
+export async function offeredLogs(locks: Locks, self: Identity): Promise<OfferedLog[]> {
+  const state = await locks.query()
+  const { held = [] } = state
+  const thisWorker = holderOf(state, claimLock(self))
+  return held.flatMap(({ name = '', clientId }) => {
+    const identity = claimedBy(name)
+    if (identity?.ensemble !== self.ensemble || clientId === thisWorker) return []
+    const offer = held.find((one) => one.clientId === clientId && one.name?.startsWith(offerPrefix(identity)))?.name
+    return offer === undefined ? [] : [{ identity, offer }]
+  })
+}
+
+/**
+ * Evicts the owners of these logs of the ensemble called `name`. Resolves with true if it has freed
+ * any. Does nothing while another worker claims a log or evicts.
+ */
+export async function evictOwners(locks: Locks, name: string, logs: readonly OfferedLog[]): Promise<boolean> {
+  const turn = await tryLock(locks, bootstrapLock(name))
+  if (turn === null) return false
+  try {
+    return (await Promise.all(logs.map((log) => evictOwner(locks, log)))).includes(true)
+  } finally {
+    turn.release()
+  }
+}
+
+async function evictOwner(locks: Locks, { identity, offer }: OfferedLog): Promise<boolean> {
+  // A steal is unconditional. This waiting request keeps others from getting the lock between the
+  // query and the steal, so that it cannot hit an owner that has made no offer.
+  const over = new AbortController()
+  const place = waitForLock(locks, claimLock(identity), over.signal).catch(swallow())
+  let claim: HeldLock | undefined
+  try {
+    const state = await locks.query()
+    const owner = holderOf(state, offer)
+    if (owner === undefined || holderOf(state, claimLock(identity)) !== owner) return false
+    for (const name of [replicaLock(identity), adoptionLock(identity.ensemble)]) await takeFrom(locks, name, owner)
+    // The claim goes last, so that another tab can repeat an eviction that is interrupted.
+    claim = await stealLock(locks, claimLock(identity))
+    return true
+  } finally {
+    over.abort()
+    claim?.release()
+    void place.then((lock) => lock?.release())
+  }
+}
+
+/**
+ * Steals and releases a lock until `owner` neither holds it nor waits for it. A stopped worker
+ * would be granted a waiting request later, and never release it.
+ */
+async function takeFrom(locks: Locks, name: string, owner: string): Promise<void> {
+  for (;;) {
+    const { held = [], pending = [] } = await locks.query()
+    if (![...held, ...pending].some((lock) => lock.name === name && lock.clientId === owner)) return
+    const stolen = await stealLock(locks, name)
+    stolen.release()
+  }
+}
