@@ -27,13 +27,58 @@ const REJECTED_RETURNS_MAX = 0.2
 
 /** Checks the returns that have this note. The entries must be in the order of their times. */
 function checkReturns(entries: readonly Entry[], note: 'resumed' | 'restored'): string[] {
-  const returns = entries.filter((entry) => entry.kind === 'note' && /^(resumed|restored|unblocked)$/.test(entry.text))
+  const returns = entries.filter(
+    (entry) => entry.kind === 'note' && /^(resumed|restored|unblocked|continued)$/.test(entry.text),
+  )
   const rejected = answersIn(entries)
     .filter(({ excuse }) => excuse === 'woken')
     .map((call) => returns.findLast(({ page, at }) => page === call.page && at <= call.since))
   const all = returns.filter((entry) => 'text' in entry && entry.text === note)
   const count = all.filter((entry) => rejected.includes(entry)).length
   return count > Math.max(1, REJECTED_RETURNS_MAX * all.length) ? [`${count} of ${all.length} ${note} pages`] : []
+}
+
+/** A page that waits for a stopped tab says so within this time, in milliseconds. */
+const ADVICE_WITHIN_MS = 8000
+/** How long before and after such a notice the wait may abort holds and reject calls. */
+const WAIT_MS = 15_000
+
+const isAdvice = (entry: Entry): boolean =>
+  entry.kind === 'note' && /^(NoQuorum|Starting).*show that tab/.test(entry.text)
+
+/** Returns the first notice of each wait for a stopped tab. */
+function waitsIn(entries: readonly Entry[]): Entry[] {
+  const advice = entries.filter(isAdvice)
+  return advice.filter(({ at }, n) => at - (advice[n - 1]?.at ?? 0) > ADVICE_WITHIN_MS)
+}
+
+/**
+ * Checks a day on which hidden tabs are stopped. A page may wait if it names the remedy. Locks and
+ * results may also wait for the session of a stopped page to expire.
+ */
+export function checkStoppedPages(entries: readonly Entry[]): Violations {
+  const advice = entries.filter(isAdvice)
+  const isInWait = (entry: Entry): boolean => advice.some(({ at }) => Math.abs(entry.at - at) < WAIT_MS)
+  const rest = entries.filter((entry) => !((entry.kind === 'answer' || entry.kind === 'aborted') && isInWait(entry)))
+  return {
+    ...checkPages(rest),
+    'no write waits without a notice that names the remedy': answersIn(rest)
+      .filter(
+        ({ name, isTimed, at, since }) => /^(open|count|add)$/.test(name) && isTimed && at - since > ADVICE_WITHIN_MS,
+      )
+      .map(({ at, page, name, since }) => `${timeOf(at)} ${page} ${name} took ${at - since} ms`),
+  }
+}
+
+/** Describes how long the visible page has waited for stopped tabs. */
+export function summarizeWaits(entries: readonly Entry[], switches: number): string[] {
+  const opens = answersIn(entries)
+    .filter(({ name, isTimed }) => name === 'open' && isTimed)
+    .map(({ at, since }) => at - since)
+  return [
+    `${waitsIn(entries).length} waits for a stopped tab in ${switches} switches`,
+    `${opens.filter((ms) => ms <= 3000).length} of ${opens.length} new pages had written their session within 3 s`,
+  ]
 }
 
 export function checkPages(entries: readonly Entry[]): Violations {

@@ -1,9 +1,11 @@
 // `npm run test:day -- [--seeds A-B] [--actions N] [--vote tabs,server] [--engine firefox|webkit]
-// [--release 0.7] [--no-exchange] [--session-timeout MS]`
+// [--release 0.7] [--no-exchange] [--session-timeout MS] [--stop]`
 // A black-box test of everyday browsing, in which every error is a failure: see docs/testing.md.
 //
 // Browsers impose these limits, which docs/reference/tabs.md lists too:
 // - Only Chromium freezes pages with an event. In the other engines, hidden tabs keep running here.
+// - With `--stop`, hidden tabs are stopped without an event. The visible one then waits for a tab
+//   that was stopped inside a transaction or while it opened a log, and says so in a notice.
 // - Firefox keeps no page with a Web Lock in its back/forward cache, so Back reloads.
 // - Firefox and WebKit abort imports when a navigation begins, so a page counts as left from then.
 // - WebKit's workers need the main thread, and so does a page's connection to a signaling server.
@@ -21,7 +23,17 @@ import { RELEASES } from '../../fixtures/releases/releases.ts'
 import type { Browser } from '../engines/browser.ts'
 import { ENGINES, launch } from '../engines/engines.ts'
 import { within } from '../engines/trail.ts'
-import { checkPages, checkTotals, inputsOf, summarize, timeOf, type Violations } from './checks.ts'
+import {
+  checkPages,
+  checkStoppedPages,
+  checkTotals,
+  inputsOf,
+  summarize,
+  summarizeWaits,
+  timeOf,
+  type Violations,
+} from './checks.ts'
+import { leaveOlderLog, OLDER_COUNTER } from './older-log.ts'
 import type { Totals } from './page.ts'
 import { serveSite } from './site.ts'
 import { User } from './user.ts'
@@ -38,6 +50,7 @@ const { values } = parseArgs({
     release: { type: 'string' },
     'no-exchange': { type: 'boolean', default: false },
     'session-timeout': { type: 'string', default: '10000' },
+    stop: { type: 'boolean', default: false },
   },
 })
 const [from = Number.NaN, to = from] = values.seeds.split('-').map(Number)
@@ -56,23 +69,29 @@ if (!(actions > 0 && sessionTimeout > 0)) refuse('--actions and --session-timeou
 if (!votes.every((vote) => vote === 'tabs' || vote === 'server')) refuse('--vote takes some of tabs,server.')
 if (!['chromium', 'firefox', 'webkit'].includes(values.engine)) refuse('--engine takes chromium, firefox or webkit.')
 if (release !== values.release) refuse(`--release takes one of: ${RELEASES.join(', ')}`)
+if (values.stop && values.engine === 'firefox') refuse('--stop needs Chromium or WebKit.')
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
 
-/** With odd seeds Chromium poses as a phone, where the library stores its log differently. */
+/** With odd seeds or `--stop`, Chromium poses as a phone, where the library stores its log differently. */
 async function startChromium(userDataDir: string, seed: number): Promise<Browser> {
   const { executablePath } = await findWholeChromium()
-  const args = [...chromiumArgs(), ...(seed % 2 === 1 ? [`--user-agent=${ANDROID}`] : [])]
+  const args = [...chromiumArgs(), ...(seed % 2 === 1 || values.stop ? [`--user-agent=${ANDROID}`] : [])]
   return launch({ executablePath, userDataDir, args, ignoreDefaultArgs: [...AWAKE] })
 }
 
-async function play(user: User, vote: string): Promise<Violations> {
+async function play(user: User, vote: string, hasOlderLog: boolean): Promise<Violations> {
   await within(user.open())
   await within(user.run(vote === 'server' ? 'day.giveVoteToServer()' : 'day.use()'))
   for (let n = 0; n < actions; n++) await within(user.act())
   await within(user.tidyUp())
   await within(user.run('day.finish()'))
   await within(user.collect())
+  if (hasOlderLog) {
+    const { counters } = (await within(user.run(`day.totals(['${OLDER_COUNTER.name}'])`))) as Totals
+    if (counters[OLDER_COUNTER.name] !== OLDER_COUNTER.total)
+      return { 'the journal of 0.7 is taken into the log': [JSON.stringify(counters)] }
+  }
   const entries = [...user.entries.values()]
   const read = `day.totals(${JSON.stringify([...new Set(inputsOf(entries, 'count'))])})`
   // The last page may still be running the tasks of closed ones.
@@ -85,7 +104,7 @@ async function play(user: User, vote: string): Promise<Violations> {
 
 /** Plays one day in a new profile, prints its report, and resolves with whether it has passed. */
 async function runDay(seed: number, vote: string): Promise<boolean> {
-  const file = `out/day-${values.engine}-${vote}-${seed}.log`
+  const file = `out/day-${values.engine}-${vote}-${seed}${values.stop ? '-stop' : ''}.log`
   writeFileSync(file, '')
   const log = (line: string, at = Date.now()): void => appendFileSync(file, `${timeOf(at)} ${line}\n`)
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-day-'))
@@ -104,14 +123,20 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   const browser = await (engine?.start(profile) ?? startChromium(profile, seed))
   browser.onlog = log
   try {
-    const user = new User(browser, site.url, seed, (line) => log(`USER ${line}`))
-    const ending = await play(user, vote).catch((error): Violations => ({ 'the day ends': [String(error)] }))
+    const hasOlderLog = values.stop && engine === undefined && vote === 'tabs'
+    if (hasOlderLog) await within(leaveOlderLog(browser, site.url))
+    const user = new User(browser, site.url, seed, values.stop ? 'stopped' : 'frozen', (line) => log(`USER ${line}`))
+    const ending = await play(user, vote, hasOlderLog).catch(
+      (error): Violations => ({ 'the day ends': [String(error)] }),
+    )
     await within(user.collect()).catch((error) => log(`The last entries are missing: ${error}`))
     const entries = [...user.entries.values()].sort((a, b) => a.at - b.at)
     for (const { at, page, ...rest } of entries) log(`${page} ${JSON.stringify(rest)}`, at)
-    const broken = Object.entries({ ...checkPages(entries), ...ending }).filter(([, found]) => found.length > 0)
+    const check = values.stop ? checkStoppedPages : checkPages
+    const broken = Object.entries({ ...check(entries), ...ending }).filter(([, found]) => found.length > 0)
     console.log(`seed ${seed}, vote at the ${vote}: ${broken.length === 0 ? 'passed' : `FAILED, see \`sort ${file}\``}`)
-    for (const line of summarize(entries)) console.log(`  ${line}`)
+    const waits = values.stop ? summarizeWaits(entries, user.switches) : []
+    for (const line of [...summarize(entries), ...waits]) console.log(`  ${line}`)
     for (const [promise, found] of broken)
       console.log([`  not true: ${promise} (${found.length})`, ...found.slice(0, 5)].join('\n    '))
     return broken.length === 0

@@ -57,6 +57,10 @@ export function application({ library, options, linksNeedMainThread }: Settings)
   let awake = new AbortController()
   /** The value of `awake.signal` during the last increment that has succeeded. */
   let provenAwake = awake.signal
+  let onProven: (() => void) | null = null
+  /** Resolves the current `useUntilAdvised`. */
+  let onAdvice = (): void => undefined
+  let isAdvised = false
   let blocks = 0
   const holds = new Map<AbortSignal, string>()
   const pending = new Set<Promise<unknown>>()
@@ -71,7 +75,13 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     record({ kind: 'note', text })
     state = 'woken'
     awake = new AbortController()
-    if (text !== 'unblocked') for (const [signal, name] of holds) enter(name, signal)
+    const enterAll = (): void => {
+      for (const [signal, name] of holds) if (before.has(signal)) enter(name, signal)
+    }
+    const before = new Set(holds.keys())
+    if (text === 'resumed' || text === 'restored') enterAll()
+    // No event tells a page that its process was stopped, so its holds count from its next write.
+    onProven = text === 'continued' ? enterAll : null
     void round()
   }
   let isLeft = false
@@ -140,7 +150,12 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     try {
       const value = await act()
       if (!before.stopped.aborted) state = 'running'
-      if (!before.stopped.aborted && name === 'count') provenAwake = before.stopped
+      if (!before.stopped.aborted && name === 'count') {
+        provenAwake = before.stopped
+        isAdvised = false
+        onProven?.()
+        onProven = null
+      }
       answer({ value: typeof value === 'number' ? value : undefined })
       return value
     } catch (error) {
@@ -159,8 +174,15 @@ export function application({ library, options, linksNeedMainThread }: Settings)
 
   async function open(): Promise<Keeper> {
     const tabkeeper: Window['tabkeeper'] = await loading
-    const onNotice: KeeperOpenOptions['onNotice'] = ({ code, message }) =>
+    const onNotice: KeeperOpenOptions['onNotice'] = ({ code, message }) => {
       record({ kind: ['Starting', 'NoQuorum', 'Over'].includes(code) ? 'note' : 'error', text: `${code}: ${message}` })
+      // The locks show for which tab a page waits.
+      if (code !== 'Over')
+        void navigator.locks.query().then(({ held }) => console.debug(`locks ${JSON.stringify(held)}`))
+      if (code === 'Over' || !message.includes('show that tab')) return
+      isAdvised = true
+      onAdvice()
+    }
     // Unlike a password, bytes need no slow key derivation.
     const secret = options.signaling && { secret: Uint8Array.from({ length: 32 }, (_, at) => at) }
     const keeper = await insist('open', () => tabkeeper.Keeper.open({ ...options, ...secret, onNotice }))
@@ -231,6 +253,15 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     loaded: async (): Promise<void> => void (await loading),
     /** Resolves when a new round and all earlier ones have ended. */
     use: async (): Promise<void> => void (await Promise.all([round(), ...pending])),
+    /** Like `use`, but resolves with 'advised' when a notice asks the user to show another tab. */
+    useUntilAdvised: (): Promise<'advised' | 'done'> =>
+      new Promise((resolve) => {
+        onAdvice = () => resolve('advised')
+        if (isAdvised) onAdvice()
+        void Promise.all([round(), ...pending]).then(() => resolve('done'))
+      }),
+    willBeStopped: (): void => stop('stopped'),
+    wasStopped: (): void => wake('continued'),
     block(ms: number): void {
       blocks += 1
       if (linksNeedMainThread) stop('blocked')

@@ -18,6 +18,7 @@ export interface SiteOptions extends Omit<Settings, 'library'> {
 /** Serves `index.html`, which runs the application, and `elsewhere.html`, which has no keeper. */
 export function serveSite(folder: string, { release, hasExchange, ...rest }: SiteOptions): Promise<Site> {
   cpSync(join(TOP, release ? pageOf(release) : 'lib'), join(folder, 'lib'), { recursive: true })
+  cpSync(join(TOP, pageOf('0.7')), join(folder, '0.7'), { recursive: true })
   const settings: Settings = { ...rest, library: release ? './lib/tabkeeper.js' : './lib/index.js' }
   const script = [
     SWITCH_ON,

@@ -3,10 +3,17 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../../simulation/random.ts'
 import type { Browser, Tab } from '../engines/browser.ts'
 import type { Entry } from './page.ts'
+import { Suspension } from './suspension.ts'
 
 const TABS_MAX = 6
 /** Longer than the default session timeout, and than a hidden leader keeps its role. */
 const LONG_MS = 12_000
+
+/** When a hidden tab's process is stopped, in milliseconds. */
+const STOP_AFTER_MS = [0, 100, 2000]
+
+/** What the browser does to hidden tabs. */
+export type HiddenTabs = 'frozen' | 'stopped'
 
 /** Each action is drawn from a deck of these cards, so that a short day has all of them too. */
 const DECK = {
@@ -33,11 +40,16 @@ interface OpenTab {
   readonly history: ('index' | 'elsewhere')[]
   /** The number of actions after which the tab freezes, if it stays hidden. */
   freezesIn: number | 'frozen'
+  /** Null unless hidden tabs are stopped. */
+  readonly suspension: Suspension | null
 }
 
 export class User {
   /** What the pages have recorded, by its key in localStorage. */
   readonly entries = new Map<string, Entry>()
+  /** How often the visible tab has changed. */
+  switches = 0
+  readonly #hiddenTabs: HiddenTabs
   readonly #browser: Browser
   readonly #url: string
   readonly #random: Random
@@ -47,7 +59,8 @@ export class User {
   #cards: Action[] = []
   #pages = 0
 
-  constructor(browser: Browser, url: string, seed: number, log: (line: string) => void) {
+  constructor(browser: Browser, url: string, seed: number, hiddenTabs: HiddenTabs, log: (line: string) => void) {
+    this.#hiddenTabs = hiddenTabs
     this.#browser = browser
     this.#url = url
     this.#random = new Random(seed, 'day')
@@ -77,14 +90,26 @@ export class User {
     const action = this.#draw()
     this.#log(`${action} in ${this.#visible.name}, of ${this.#tabs.length} tabs`)
     await this.#actions[action]()
-    for (const hidden of this.#hidden) await this.#freezeIfDue(hidden)
-    await this.run(this.#random.is(0.8) ? 'window.day?.use()' : 'window.day?.loaded()')
+    if (this.#hiddenTabs === 'frozen') for (const hidden of this.#hidden) await this.#freezeIfDue(hidden)
+    await (this.#random.is(0.8) ? this.#use() : this.run('window.day?.loaded()'))
     await sleep(this.#random.int(0, 500))
     await this.collect()
   }
 
+  /** Waits for the visible page's calls. If a notice asks for the other tabs, they run meanwhile. */
+  async #use(): Promise<void> {
+    if ((await this.run('window.day?.useUntilAdvised()')) !== 'advised') return
+    this.#log('follows the notice')
+    for (const hidden of this.#hidden) await this.#continue(hidden)
+    await this.run('day.use()')
+    for (const { suspension } of this.#hidden) suspension?.stopAfter(this.#random.pick(STOP_AFTER_MS))
+  }
+
   async open(hash = ''): Promise<void> {
-    const opened: OpenTab = { name: `t${this.#pages}`, tab: await this.#browser.tab(), history: [], freezesIn: 0 }
+    await this.#tabs.at(-1)?.suspension?.prepare()
+    const tab = await this.#browser.tab()
+    const suspension = this.#hiddenTabs === 'stopped' ? new Suspension(tab) : null
+    const opened: OpenTab = { name: `t${this.#pages}`, tab, history: [], freezesIn: 0, suspension }
     await this.#show(opened)
     await this.#goto('index', hash)
   }
@@ -93,7 +118,7 @@ export class User {
   async tidyUp(): Promise<void> {
     for (const tab of [...this.#tabs]) {
       await this.#show(tab)
-      await this.run('window.day?.use()')
+      await this.#use()
     }
     for (const tab of this.#hidden) await this.#close(tab)
     await this.#goto('index')
@@ -154,11 +179,20 @@ export class User {
 
   async #show(shown: OpenTab): Promise<void> {
     this.#log(`shows ${shown.name}`)
+    const covered = this.#tabs.at(-1) === shown ? undefined : this.#tabs.at(-1)
+    if (this.#tabs.includes(shown)) await covered?.suspension?.prepare()
     this.#tabs = [...this.#tabs.filter((tab) => tab !== shown), shown]
+    this.switches += 1
+    await this.#continue(shown)
     if (shown.freezesIn === 'frozen') await shown.tab.setLifecycle?.('active')
     // Some tabs never freeze, like one that plays music.
     shown.freezesIn = this.#random.pick([0, 0, 1, 3, Number.POSITIVE_INFINITY])
     await shown.tab.show?.()
+    covered?.suspension?.stopAfter(this.#random.pick(STOP_AFTER_MS))
+  }
+
+  async #continue({ tab, suspension }: OpenTab): Promise<void> {
+    if (await suspension?.end()) await tab.run('window.day?.wasStopped()')
   }
 
   async #freezeIfDue(hidden: OpenTab): Promise<void> {
@@ -170,6 +204,7 @@ export class User {
   async #close(closed: OpenTab): Promise<void> {
     this.#log(`closes ${closed.name}`)
     this.#tabs = this.#tabs.filter((tab) => tab !== closed)
+    await closed.suspension?.end()
     await closed.tab.close()
   }
 }

@@ -92,6 +92,9 @@ export async function launch(options: LaunchOptions): Promise<Browser> {
     async tab() {
       const page = await browser.newPage()
       page.on('console', (message) => launched.onlog(message.text()))
+      // A call to a crashed page would wait for minutes.
+      const crashed = new Promise<never>((_, reject) => page.once('error', reject))
+      crashed.catch((error: unknown) => launched.onlog(String(error)))
       let session: CDPSession | undefined
       const setLifecycle = async (state: 'frozen' | 'active'): Promise<void> => {
         session ??= await page.createCDPSession()
@@ -103,7 +106,7 @@ export async function launch(options: LaunchOptions): Promise<Browser> {
         goto: async (url) => void (await page.goto(url)),
         reload: async () => void (await page.reload()),
         back: async () => void (await page.goBack()),
-        run: (script) => page.evaluate(script),
+        run: (script) => Promise.race([page.evaluate(script), crashed]),
         close: () => page.close(),
       }
     },

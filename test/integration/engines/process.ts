@@ -41,17 +41,35 @@ export function killFamily(root: number, prefix = ''): number {
 export const cpuTime = (root: number): number =>
   [...descendants(root).values()].reduce((sum, { busy }) => sum + 10 * busy, 0)
 
+/** Matches the command line of a process that runs pages, in Chromium, Firefox or WebKit. */
+const RUNS_PAGES = /--type=(renderer|zygote)|-contentproc|WebKitWebProcess/
+
+/** Returns a file of a process, or an empty text if the process has ended. */
+function readProc(pid: number, file: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, 'utf8')
+  } catch {
+    return ''
+  }
+}
+
+/** The processor time of a process's first thread, in hundredths of a second. */
+function mainThreadTime(pid: number): number {
+  const fields = readProc(pid, `task/${pid}/stat`).replace(/.*\) /s, '').split(' ')
+  return Number(fields[11] ?? 0) + Number(fields[12] ?? 0)
+}
+
 /**
  * The process in which a tab's page runs. No browser tells it, so the page computes for a moment,
  * and its process is the one that was busy.
  */
-export async function processOf(tab: Tab): Promise<number> {
-  const before = descendants()
-  await tab.run('(() => { for (const end = performance.now() + 500; performance.now() < end; ); })()')
+export async function processOf(tab: Tab, busyMs = 500): Promise<number> {
+  const before = new Map([...descendants().keys()].map((pid) => [pid, mainThreadTime(pid)]))
+  await tab.run(`(() => { for (const end = performance.now() + ${busyMs}; performance.now() < end; ); })()`)
   const [[pid] = [0]] = [...descendants()]
-    // Soon after its start, Firefox's main process can be busier than the page's.
-    .filter(([, { program }]) => !program.startsWith('firefox'))
-    .map(([one, { busy }]) => [one, busy - (before.get(one)?.busy ?? 0)] as const)
+    // A browser's other processes can be busier than the page's.
+    .filter(([one]) => RUNS_PAGES.test(readProc(one, 'cmdline')))
+    .map(([one]) => [one, mainThreadTime(one) - (before.get(one) ?? 0)] as const)
     .sort(([, a], [, b]) => b - a)
   return pid
 }
