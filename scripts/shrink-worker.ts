@@ -23,6 +23,8 @@ const FIRST_IMPORTS = [
   '../src/files/browser-store.ts',
   '../src/storage/claim.ts',
   '../src/zab/step.ts',
+  '../src/replica/replica.ts',
+  '../src/transport/open-peer-link.ts',
 ]
 
 const nameOf = (key: ESTree.Node): string => (key.type === 'Identifier' ? key.name : '')
@@ -97,6 +99,21 @@ export function withoutUnusedMethods(code: string, internal: readonly string[]):
   return rest === code ? code : withoutUnusedMethods(rest, internal)
 }
 
+/** The parts of dependencies that pages use, and that tree shaking leaves in the worker too. */
+const ONLY_FOR_PAGES = [
+  // The shortcuts of idb, such as `db.get`. The worker opens all its transactions explicitly.
+  /^(?:const|var) readMethods\b[\s\S]*?^replaceTraps\([\s\S]*?^\}\)\);$/m,
+  // Comlink's release of proxies, of which the worker creates none.
+  /^(?:(?:const|var) proxyFinalizers = )?"FinalizationRegistry" in globalThis &&[\s\S]*?^\}\);$/m,
+]
+
+function withoutPageParts(code: string): string {
+  return ONLY_FOR_PAGES.reduce((rest, part) => {
+    if (!part.test(rest)) throw new Error(`The worker lacks ${part}: update ONLY_FOR_PAGES.`)
+    return rest.replace(part, (text) => text.replace(/./g, ' '))
+  }, code)
+}
+
 /** Other workers stay as they are, because the bytes of `exchange.js` join the releases. */
 export const shrinkWorker: Plugin = {
   name: 'tabkeeper:shrink-worker',
@@ -109,11 +126,11 @@ export const shrinkWorker: Plugin = {
     if (name !== 'replica') return null
     const internal = internalMethods(source)
     // Declarations of one kind can be joined. The spaces keep the columns of the source map.
-    const trimmed = withoutUnusedMethods(source, internal).replace(/^const /gm, 'var   ')
+    const trimmed = withoutUnusedMethods(withoutPageParts(source), internal).replace(/^const /gm, 'var   ')
     const { code, map } = await minify(trimmed, {
       module: true,
       ecma: 2020,
-      compress: { passes: 2, inline: 1 },
+      compress: { passes: 3, inline: 1, keep_fargs: false },
       mangle: { properties: { regex: new RegExp(`^(${internal.join('|')})$`) } },
       sourceMap: true,
     })
