@@ -1,6 +1,6 @@
 import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
-import { lockRequests } from '../base/lock-requests.ts'
 import { liveDatabases } from '../storage/forgotten.ts'
+import { lockRequests } from '../storage/lock-requests.ts'
 import { freeSpace } from '../storage/room.ts'
 import { FolderStore } from './folder-store.ts'
 import type { HostParts } from './host.ts'

@@ -88,7 +88,8 @@ export class PageSession {
       this.#askedAt = Number.NEGATIVE_INFINITY
     }
     this.#timeout = this.#session === null ? 0 : (this.#server.keepAlive?.(this.#session) ?? 0)
-    // A leader that is a quorum by itself cannot be replaced, however long it has slept.
+    // A leader that is a quorum by itself and still owns its log has not been replaced, however
+    // long it has slept. A replica that has lost its log meanwhile gets no tick.
     if (role?.kind === 'leading' && isAnswered(this.#peer, role, Number.POSITIVE_INFINITY)) this.#confirmedAt = now
     else if (!this.#hasHolds || this.#confirmedAt === null) {
       // A new hold starts from the last contact, which has brought the commit that grants it.

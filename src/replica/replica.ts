@@ -5,6 +5,7 @@ import { TIMES } from '../base/limits.ts'
 import type { PreparedListener } from '../base/prepared-change.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { AppliedNode, ConnectionInfo, ReplicaServer, ServerOrder } from '../sessions/orders.ts'
+import { TAKEN_OVER } from '../storage/txn-log.ts'
 import type { PeerLink } from '../transport/peer-link.ts'
 import type { DurableChange, Fact, HowGone, Order } from '../zab/facts.ts'
 import { demandReadable } from '../zab/format.ts'
@@ -106,8 +107,7 @@ export class Replica implements RunningReplica {
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#tick())
     this.#turnBeganAt = this.#clock.now()
-    const onTakenOver = (): void =>
-      void this.#end(new KeeperError('StorageFailed', 'another tab has taken over this log'))
+    const onTakenOver = (): void => void this.#end(new KeeperError('StorageFailed', TAKEN_OVER))
     this.#ownership = log.isOwner ? new Ownership(log.isOwner, platform, onTakenOver) : null
     this.#announcer = new Announcer(options.listener)
     this.#digests = new DigestWatch(server)
@@ -149,6 +149,8 @@ export class Replica implements RunningReplica {
   }
 
   start(): void {
+    // A theft before this replica existed was reported to nobody.
+    this.#ownership?.confirm(() => undefined)
     this.#ticker.start()
     this.#space.ticked()
   }
@@ -240,8 +242,8 @@ export class Replica implements RunningReplica {
   /**
    * Steps down synchronously, because a closing page may get no chance to run asynchronous code.
    * When this returns, all earlier requests have been sent, and so has everything that the other
-   * replicas need to continue without this one. It works in any role. `close` may still be called
-   * afterwards.
+   * replicas need to continue without this one. It works in any role, unless the replica has just
+   * woken and may have lost its log. `close` may still be called afterwards.
    */
   leave(): void {
     if (this.#ended) return

@@ -28,18 +28,11 @@ import { databaseNames, liveDatabases, scopeOf, withoutForgotten } from './forgo
 import { chooseParent, type MakeFirstLog, writeFork } from './fork.ts'
 import { identityIn, type JournalOptions } from './indexeddb-txn-log.ts'
 import { type HeldLock, type Locks, tryIdentity, tryLock, waitForLock } from './locks.ts'
-import {
-  BROWSER_DATABASE,
-  bootstrapLock,
-  databaseName,
-  databasePrefix,
-  type Identity,
-  identityOf,
-  offerPrefix,
-} from './names.ts'
+import { BROWSER_DATABASE, bootstrapLock, databaseName, databasePrefix, type Identity, identityOf } from './names.ts'
 import { createIdentity, deleteLog, type OpenedIdentity, openIdentity } from './open-identity.ts'
 import { createLog } from './recover.ts'
 import { deleteReplacedLogs } from './replaced-logs.ts'
+import { isOffered } from './revocable.ts'
 import { isOutOfSpace, removeProbe } from './room.ts'
 import { EMPTY_STATE } from './schema.ts'
 import { type ReadIdentity, storedTags } from './secret-tag.ts'
@@ -200,7 +193,9 @@ export async function claimIdentity(
   if (!(await liveDatabases(databases)).includes(name)) return null
   const lock = await tryIdentity(locks, identity)
   if (lock === null) return null
+  let isStillOpen: boolean
   try {
+    isStillOpen = isOffered(await locks.query(), identity)
     const reading = { demandReadable: options.demandReadable, snapshot: false }
     const { signal } = options
     await new Promise((resolve, reject) => {
@@ -214,7 +209,7 @@ export async function claimIdentity(
     lock.release()
     throw error
   }
-  return openIdentity(identity, lock, options, databases)
+  return openIdentity(identity, lock, { ...options, isStillOpen }, databases)
 }
 
 /** Takes a lock that lets one worker of this browser at a time claim a replica of this name. */
@@ -423,7 +418,7 @@ async function localIdentities(
 ): Promise<LocalIdentity[]> {
   // The query also makes browsers evict pages from their back/forward cache, which frees the locks
   // that those pages hold.
-  const { held = [] } = await locks.query()
+  const state = await locks.query()
   const names = await databaseNames(databases)
   // The page has sealed every earlier `forget`. This one is later, and would delete a new log too.
   if (names.some((name) => scopeOf(name) === databasePrefix(options.name)))
@@ -435,7 +430,7 @@ async function localIdentities(
   for (const name of withoutForgotten(names)) {
     const identity = identityOf(options.name, name)
     if (identity === null) continue
-    const isStillOpen = held.some((lock) => lock.name?.startsWith(offerPrefix(identity)))
+    const isStillOpen = isOffered(state, identity)
     local.push({ identity, lock: await tryIdentity(locks, identity), isStillOpen })
   }
   return local
@@ -497,11 +492,11 @@ async function takeUp(
   try {
     let failure: unknown = null
     for (const best of free) {
-      const { identity, lock } = best.local
+      const { identity, lock, isStillOpen = false } = best.local
       if (identity.ensemble !== ensemble || lock === null) continue
       unopened.delete(best)
       try {
-        const opened = await openIdentity(identity, lock, options, databases)
+        const opened = await openIdentity(identity, lock, { ...options, isStillOpen }, databases)
         // The survey has verified only the deletions that go with its first choice.
         if (failure !== null) return opened
         for (const { local } of unneededLogs(best, [...unopened], options.votersOf, Date.now()))

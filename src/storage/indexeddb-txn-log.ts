@@ -34,7 +34,7 @@ import {
 } from './recover.ts'
 import { freeSpace, hasRoom } from './room.ts'
 import type { Database, IdentityRecord, LogRecord, Store } from './schema.ts'
-import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
+import { type Recovered, type StoredChange, TAKEN_OVER, type TxnLog } from './txn-log.ts'
 
 export interface OpenedLog {
   readonly log: TxnLog
@@ -63,8 +63,6 @@ export interface JournalOptions {
    */
   readonly isRevocable?: boolean
 }
-
-export const TAKEN_OVER = 'another worker has taken over this log, or it is being deleted'
 
 /**
  * A write that does not fit is repeated this many times, with a pause in milliseconds. A

@@ -1,5 +1,6 @@
 import { swallow } from '../base/debug.ts'
 import { replicaLock } from '../base/liveness-locks.ts'
+import { lockRequests } from './lock-requests.ts'
 import { claimLock, type Identity } from './names.ts'
 
 /** The part of the Web Locks API that is used here. */
@@ -16,7 +17,7 @@ interface RequestOptions {
 
 type LockList = readonly { readonly name?: string; readonly mode?: string; readonly clientId?: string }[]
 
-interface LockState {
+export interface LockState {
   readonly held?: LockList
   readonly pending?: LockList
 }
@@ -91,7 +92,8 @@ const both = (claim: HeldLock, endLife: () => void): HeldLock => ({
 
 /** Waits for the lock. Rejects with the signal's reason. */
 export async function waitForLock(locks: Locks, name: string, signal: AbortSignal | undefined): Promise<HeldLock> {
-  const lock = await hold(locks, name, signal === undefined ? {} : { signal })
+  const { signal: leaving } = lockRequests
+  const lock = await hold(locks, name, { signal: AbortSignal.any([leaving, signal ?? leaving]) })
   // Never null: without `ifAvailable` a request is granted or rejected.
   return lock ?? waitForLock(locks, name, signal)
 }
@@ -99,6 +101,7 @@ export async function waitForLock(locks: Locks, name: string, signal: AbortSigna
 /** Requests a Web Lock, and keeps it by leaving the callback's promise pending until `release`. */
 function hold(locks: Locks, name: string, options: RequestOptions): Promise<HeldLock | null> {
   return new Promise((resolve, reject) => {
+    lockRequests.signal.throwIfAborted()
     let onStolen = (): void => undefined
     const stolen = new Promise<void>((report) => {
       onStolen = report

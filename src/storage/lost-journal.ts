@@ -28,7 +28,10 @@ export async function withoutJournal(
   const intact = new Set<ReplicaId>()
   for (const replica of votersOf(config)) {
     // A log that uses no journal, as on a phone, has lost nothing.
-    const usesJournal = await stored.find((one) => one.replica === replica)?.usesJournal()
+    const usesJournal = await stored
+      .find((one) => one.replica === replica)
+      ?.usesJournal()
+      .catch(swallow(true))
     // Some browsers refuse to read a journal that is in use.
     if (!usesJournal || (await journals.read({ ensemble: log.ensemble, replica }).catch(swallow())) !== null)
       intact.add(replica)

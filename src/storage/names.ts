@@ -49,6 +49,13 @@ export function claimedBy(lock: string): Identity | null {
  */
 export const offerPrefix = (identity: Identity): string => `${replicaLock(identity)}:offer:`
 
+/** Parses the identity from the name of an offer. Returns null for any other lock. */
+export const offeredBy = (lock: string): Identity | null =>
+  lock.includes(':offer:') ? claimedBy(lock.replace(/offer:\d+$/, 'claim')) : null
+
+/** The name of the Web Lock of the one worker per browser that maintains the ensemble's files. */
+export const maintenanceLock = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:files`
+
 /**
  * The name of the Web Lock for *adoption*: one tab runs the replicas of this browser's dead tabs,
  * so that their votes count. If several tabs each ran some of them, possibly none would have a

@@ -3,15 +3,18 @@
 // entries.
 
 import { replicaLock } from '../base/liveness-locks.ts'
+import type { LocalIdentity } from './choose.ts'
 import type { Claim, ClaimOptions } from './claim.ts'
 import { deleteDatabase, openDatabase, storageFailed } from './database.ts'
 import { answerProbes } from './eviction.ts'
-import { type JournalOptions, type OpenedLog, openIndexedDbLog, TAKEN_OVER } from './indexeddb-txn-log.ts'
+import { fenceByMark } from './fencing.ts'
+import { type JournalOptions, type OpenedLog, openIndexedDbLog } from './indexeddb-txn-log.ts'
 import { OPFS } from './journal-files.ts'
 import { type HeldLock, type Locks, tryIdentity } from './locks.ts'
 import { databaseName, type Identity } from './names.ts'
 import { type Offer, offerLog } from './revocable.ts'
 import type { Database } from './schema.ts'
+import { TAKEN_OVER } from './txn-log.ts'
 
 /**
  * An open log and what it held (`recovered`). `release` closes the log and frees the lock;
@@ -23,11 +26,14 @@ export type OpenedIdentity = Pick<Claim, 'log' | 'recovered' | 'lock' | 'mayReop
 export async function openIdentity(
   identity: Identity,
   lock: HeldLock,
-  options: Pick<ClaimOptions, 'name' | 'secretTag' | 'onRead' | 'locks' | keyof JournalOptions>,
+  options: Pick<ClaimOptions, 'name' | 'secretTag' | 'onRead' | 'locks' | keyof JournalOptions> &
+    Pick<LocalIdentity, 'isStillOpen'>,
   databases: IDBFactory,
 ): Promise<OpenedIdentity> {
   const name = databaseName(options.name, identity)
-  const opened = await openIndexedDbLog(databases, name, options.secretTag, options).catch((error: unknown) => {
+  // An evicted owner that is stopped would block an upgrade.
+  const terms = options.isStillOpen ? { ...options, fencing: fenceByMark } : options
+  const opened = await openIndexedDbLog(databases, name, options.secretTag, terms).catch((error: unknown) => {
     lock.release()
     throw error
   })
@@ -53,8 +59,9 @@ export async function openIdentity(
 }
 
 /** Lets other tabs take the log over if this worker falls silent, and reports that to its replica. */
-async function offerOpenLog(locks: Locks, { log, recovered }: OpenedLog, claim: HeldLock): Promise<Offer> {
+async function offerOpenLog(locks: Locks, { log, recovered }: OpenedLog, claim: HeldLock): Promise<Offer | null> {
   const offer = await offerLog(locks, recovered, claim)
+  if (offer === null) return null
   const stopAnswering = answerProbes(offer.name)
   log.isOwner = offer.isOwner
   void claim.stolen?.then(() => log.onlost?.(storageFailed(TAKEN_OVER)))

@@ -5,8 +5,16 @@
 
 import { swallow } from '../base/debug.ts'
 import { replicaLock } from '../base/liveness-locks.ts'
-import { type HeldLock, holderOf, type Locks, stealLock, tryLock, waitForLock } from './locks.ts'
-import { adoptionLock, bootstrapLock, claimedBy, claimLock, type Identity, offerPrefix } from './names.ts'
+import { type HeldLock, holderOf, type LockState, type Locks, stealLock, tryLock, waitForLock } from './locks.ts'
+import {
+  adoptionLock,
+  bootstrapLock,
+  claimLock,
+  type Identity,
+  maintenanceLock,
+  offeredBy,
+  offerPrefix,
+} from './names.ts'
 import type { Recovered } from './txn-log.ts'
 
 export interface Offer extends HeldLock {
@@ -24,17 +32,22 @@ export interface OfferedLog {
 
 /**
  * Offers a log whose `claim` this worker holds. The log must be open, fenced by a mark and without
- * a journal, because the worker may continue at any step after it was evicted.
+ * a journal, because the worker may continue at any step after it was evicted. Resolves with null
+ * if the browser does not say who holds a lock.
  */
 export async function offerLog(
   locks: Locks,
   log: Pick<Recovered, keyof Identity | 'incarnation'>,
   claim: HeldLock,
-): Promise<Offer> {
+): Promise<Offer | null> {
   const name = `${offerPrefix(log)}${log.incarnation}`
   const lockName = claimLock(log)
   const { release } = await waitForLock(locks, name, undefined)
   const self = holderOf(await locks.query(), name)
+  if (self === undefined) {
+    release()
+    return null
+  }
   let wasStolen = false
   void claim.stolen?.then(() => {
     wasStolen = true
@@ -45,16 +58,25 @@ export async function offerLog(
   return { name, release, isOwner: () => isOwner().catch(swallow(false)) }
 }
 
-/** Lists the logs of `self`'s ensemble whose present owners, other than this worker, offer them. */
+/** True if a worker that has offered this log still has it open, even after an eviction. */
+export const isOffered = ({ held = [] }: LockState, log: Identity): boolean =>
+  held.some(({ name }) => name?.startsWith(offerPrefix(log)))
+
+/** The locks that only one worker of a browser has, and that an eviction frees too. */
+const dutiesOf = ({ ensemble }: Identity): string[] => [adoptionLock(ensemble), maintenanceLock(ensemble)]
+
+/**
+ * Lists the offers of other workers in `self`'s ensemble, as far as an eviction would free a lock.
+ * A former owner may have woken briefly, and taken up a duty.
+ */
 export async function offeredLogs(locks: Locks, self: Identity): Promise<OfferedLog[]> {
   const state = await locks.query()
-  const { held = [] } = state
   const thisWorker = holderOf(state, claimLock(self))
-  return held.flatMap(({ name = '', clientId }) => {
-    const identity = claimedBy(name)
+  return (state.held ?? []).flatMap(({ name: offer = '', clientId }) => {
+    const identity = offeredBy(offer)
     if (identity?.ensemble !== self.ensemble || clientId === thisWorker) return []
-    const offer = held.find((one) => one.clientId === clientId && one.name?.startsWith(offerPrefix(identity)))?.name
-    return offer === undefined ? [] : [{ identity, offer }]
+    const holdsAny = [claimLock(identity), ...dutiesOf(self)].some((name) => holderOf(state, name) === clientId)
+    return holdsAny ? [{ identity, offer }] : []
   })
 }
 
@@ -81,8 +103,10 @@ async function evictOwner(locks: Locks, { identity, offer }: OfferedLog): Promis
   try {
     const state = await locks.query()
     const owner = holderOf(state, offer)
-    if (owner === undefined || holderOf(state, claimLock(identity)) !== owner) return false
-    for (const name of [replicaLock(identity), adoptionLock(identity.ensemble)]) await takeFrom(locks, name, owner)
+    if (owner === undefined) return false
+    for (const name of dutiesOf(identity)) await takeFrom(locks, name, owner)
+    if (holderOf(state, claimLock(identity)) !== owner) return false
+    await takeFrom(locks, replicaLock(identity), owner)
     // The claim goes last, so that another tab can repeat an eviction that is interrupted.
     claim = await stealLock(locks, claimLock(identity))
     return true

@@ -3,7 +3,7 @@
 import { swallow } from '../base/debug.ts'
 import { isChromium } from '../base/engine.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
-import { lockRequests } from '../base/lock-requests.ts'
+import { lockRequests } from './lock-requests.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
 /**

@@ -77,6 +77,9 @@ export const committedOf = (stored: Zxid, { base, entries }: Pick<Recovered, 'ba
  */
 export type StoredChange = DurableChange | { readonly kind: 'journal'; readonly generation: number }
 
+/** The message of the `StorageFailed` of a log that has lost its owner. */
+export const TAKEN_OVER = 'another worker has taken over this log, or it is being deleted'
+
 /** How far a log has come. `config` is its newest configuration record. */
 export interface LogPosition {
   readonly config: Entry | null

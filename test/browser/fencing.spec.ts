@@ -108,7 +108,8 @@ for (const hasJournal of [false, true])
         await before.close()
       }
       expect(await childrenOf(page, '/w'), pairing).toEqual(confirmed.toSorted())
-      if (hasJournal) await untilJournaled(page)
+      // Today's logs in WebKit have no journal.
+      if (hasJournal && owner !== 'mark') await untilJournaled(page)
       expect(await create(page, `/w/${realm}`), pairing).toBe('confirmed')
       confirmed.push(`${realm}`)
       before = page
@@ -119,7 +120,7 @@ test("in WebKit's mode, the successor of a crashed tab reads its journal without
   context,
   crash,
 }) => {
-  const first = await openAs(context, 'mark', 0, true)
+  const first = await openAs(context, '0.7 mark', 0, true)
   await create(first, '/w')
   await untilJournaled(first)
   await create(first, '/w/last')

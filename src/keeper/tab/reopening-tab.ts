@@ -332,8 +332,8 @@ export class ReopeningTab implements Backend {
   }
 
   /** Restarts the replica with the best free log. Every switch of tabs may, so there is no backoff. */
-  readonly #changeLog = (): void => {
-    debug?.('role', 'the replica restarts with another log')
+  readonly #changeLog = (why: KeeperError): void => {
+    debug?.('role', `the replica restarts: ${why.message}`)
     this.sessionHost.deadline?.expireIfDue()
     this.#restart(this.#resume())
   }

@@ -65,7 +65,7 @@ export class Tab implements Backend {
    */
   onrestart: ((why: KeeperError) => void) | null = null
   /** Replaces `onrestart` if another tab has taken over the log, or a better one has become free. */
-  onotherlog: (() => void) | null = null
+  onotherlog: ((why: KeeperError) => void) | null = null
   /** Receives the worker's confirmations of the session. See `HoldDeadline.confirmed`. */
   onconfirmed: ((age: number | null) => void) | null = null
   /** The page's latest session. The next Tab takes it over, with its lock if that is still held. */
@@ -478,7 +478,7 @@ export class Tab implements Backend {
       case 'logReplaced':
         return this.#restart(new KeeperError('Closed', 'its log was replaced by the server log'))
       case 'otherLogNeeded':
-        return this.#restart(new KeeperError('Closed', 'it continues with another log'), this.onotherlog)
+        return this.#restart(new KeeperError('Closed', 'its log was replaced'), this.onotherlog)
       case 'ended': {
         if (event.error === null || this.#why !== null) return
         const why = new KeeperError(event.error.code, event.error.message, { path: event.error.path })

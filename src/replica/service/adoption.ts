@@ -448,7 +448,8 @@ export class Adoption {
     const own = this.#parts.main.peer
     const peers = [own, ...[...this.#adopted.values()].map(({ replica }) => replica.peer)]
     const newest = peers.reduce((a, b) => (configZxid(b.history) > configZxid(a.history) ? b : a))
-    const votes = ({ options }: typeof own): number => Number(isVoter(configOf(newest.history), options.id))
+    const votes = ({ options, demoted }: typeof own): number =>
+      Number(!demoted && isVoter(configOf(newest.history), options.id))
     return peers.some(
       (one) =>
         (votes(one) - votes(own) ||

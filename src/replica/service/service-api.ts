@@ -41,6 +41,11 @@ export interface StartOptions {
   readonly offline?: boolean
   /** True if the page is hidden as it starts. */
   readonly isHidden?: boolean
+  /**
+   * True if the page may be unable to start another worker, offline or after a deployment. This one
+   * then neither offers its log nor ends in order to get a better one.
+   */
+  readonly isIrreplaceable?: boolean
   /** True on a phone. Such a replica votes only if no other one can. */
   readonly phone?: boolean
   /**

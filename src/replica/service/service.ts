@@ -369,6 +369,7 @@ export class Service implements ReplicaService {
       options.linkKey ? { key: options.linkKey, entropy: (length) => platform.entropy(length) } : null,
     )
     const restart = (): void => {
+      if (options.isIrreplaceable) return
       this.#wantsOtherLog = true
       void replica.abandon()
     }

@@ -252,7 +252,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
 
   async 'The only tab crashes right after a write, which is in its journal'(play) {
     const [page] = await play.pages(1)
-    if (!(await page.do(() => 'storage' in navigator))) return 'no journal'
+    if (await page.do(() => /AppleWebKit\/(?!537)/.test(navigator.userAgent))) return 'no journal'
     await skipWaitForJournal(page)
     await write(page, '/kept', '')
     const last = await page.crashAfter(async (keeper) => {

@@ -3,7 +3,7 @@
 // workers may miss probes, because safety must depend on neither.
 //
 // - O1: after a sync, a page has everything that any page had applied when it asked.
-// - O2: an owner that was evicted in its sleep sends nothing when it wakes.
+// - O2: an owner that was evicted in its sleep sends nothing new when it wakes.
 // - O3: only a worker that has offered a log is evicted from it.
 // - O4: a visible tab writes although all other tabs of its browser stay stopped.
 // - O5: once all tabs run again, all are served.
@@ -58,6 +58,7 @@ export class TakeoverRun {
     } catch (error) {
       failure = error instanceof Violation ? error.message : String((error as Error)?.stack ?? error)
     }
+    for (const end of world.atEnd) end()
     const { seed, now: virtualMs, events } = world
     return { seed, failure, virtualMs, events, committed: scene.committed, marks, log, faults: this.#faults.happened }
   }

@@ -19,7 +19,7 @@ import { PageAtServer } from '../witness/page.ts'
 import type { ServerPath } from '../witness/server-path.ts'
 import { WitnessDisks } from '../witness/witness-disks.ts'
 import { World } from '../world.ts'
-import { SimulatedLocks } from './lock-manager.ts'
+import { SimulatedLocks } from './web-locks.ts'
 import { TabWorker } from './worker.ts'
 
 export const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
@@ -346,7 +346,9 @@ export class Scene {
       link.ends.push(end)
       this.#nodeOfEnd.set(end, node)
       end.send = (messages) => {
-        if (this.#sleepers.has(node) && messages.length > 0)
+        // A leader holds a batch back briefly for a quiet follower, and so may send it late.
+        const isNew = messages.some(({ kind }) => kind !== 'proposal' && kind !== 'commit')
+        if (this.#sleepers.has(node) && isNew)
           this.breaks(new Violation('O2', `a former owner of ${node.id} wakes, and sends ${messages[0]?.kind}`))
         send.call(end, messages)
       }

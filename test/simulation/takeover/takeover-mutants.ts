@@ -8,13 +8,13 @@ const mutant = (name: string, why: string, ...edits: Mutant['edits']): Mutant =>
   budget: 2000,
   edits,
 })
+const byTest =
+  (shownBy: string): typeof mutant =>
+  (...parts) => ({ ...mutant(...parts), harness: 'test', shownBy, budget: 1 })
 /** A mutant of the real storage, which the simulator replaces. */
-const inStorage = (name: string, why: string, ...edits: Mutant['edits']): Mutant => ({
-  ...mutant(name, why, ...edits),
-  harness: 'test',
-  shownBy: 'storage/takeover',
-  budget: 1,
-})
+const inStorage = byTest('storage/takeover')
+/** A mutant that needs two quorums around one identity, which random runs hardly ever form. */
+const inQuorum = byTest('replica/ownership')
 
 /** Mutants of the conditions under which a tab may take over from a silent one. */
 export const TAKEOVER_MUTANTS: readonly Mutant[] = [
@@ -46,23 +46,19 @@ export const TAKEOVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'eviction-without-an-offer',
     'a tab that has not agreed, such as one of release 0.7, is evicted',
-    edit(
-      'storage/revocable',
-      'offer === undefined ? [] : [{ identity, offer }]',
-      '[{ identity, offer: offer ?? name }]',
-    ),
+    edit('storage/names', "lock.includes(':offer:') ?", 'lock ?'),
   ),
   mutant(
     'evicted-leader-answers-sync',
     'a leader counts itself for a sync without checking that it still owns its log',
     edit('replica/ownership', "return peer.role.kind === 'leading'", 'return false'),
   ),
-  mutant(
+  inQuorum(
     'evicted-leader-answers-learner',
     "a leader counts itself for a learner's sync without that check",
     edit('replica/ownership', "fact.message.kind === 'syncRequest' ||", ''),
   ),
-  mutant(
+  inQuorum(
     'evicted-follower-answers-ping',
     'a follower confirms its leader without that check',
     edit('replica/ownership', "(fact.message.kind === 'ping' && !observes(peer))", 'false'),
@@ -80,7 +76,7 @@ export const TAKEOVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'adoption-lock-stays',
     'an evicted adopter keeps the right to adopt',
-    edit('storage/revocable', ', adoptionLock(identity.ensemble)]', ']'),
+    edit('storage/revocable', '[adoptionLock(ensemble), ', '['),
   ),
   mutant(
     'waiting-request-stays',

@@ -16,8 +16,8 @@ import type { TxnLog } from '../../../src/storage/txn-log.ts'
 import type { Entry } from '../../../src/zab/entry.ts'
 import { type DiskState, moveJournal, recover, SimulatedLog } from '../disk.ts'
 import type { Node } from '../node.ts'
-import type { Client } from './lock-manager.ts'
 import { type Device, ENSEMBLE, type Scene, type Tab } from './scene.ts'
+import type { Client } from './web-locks.ts'
 
 const NAME = 'takeover'
 const LOOK_MS = 1000

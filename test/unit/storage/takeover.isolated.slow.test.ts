@@ -4,9 +4,10 @@ import { makeZxid } from '../../../src/base/zxid.ts'
 import type { Claim, ClaimOptions } from '../../../src/storage/claim.ts'
 import { storedReplicas } from '../../../src/storage/database.ts'
 import { browserEviction } from '../../../src/storage/eviction.ts'
-import { databaseName } from '../../../src/storage/names.ts'
+import { tryLock } from '../../../src/storage/locks.ts'
+import { databaseName, maintenanceLock } from '../../../src/storage/names.ts'
 import { evictOwners, offeredLogs } from '../../../src/storage/revocable.ts'
-import { SimulatedLocks } from '../../simulation/takeover/lock-manager.ts'
+import { SimulatedLocks } from '../../simulation/takeover/web-locks.ts'
 import { World } from '../../simulation/world.ts'
 import { browser } from './browser.ts'
 import { MemoryJournals } from './journals.ts'
@@ -96,6 +97,24 @@ test('a log with a journal is offered only once it has taken the journal in', as
   await next.release()
   journals.files.clear()
   expect((await worker('last').claim()).recovered).toMatchObject({ demoted: false, entries: [{}, {}, entries[0]] })
+})
+
+test('an eviction passes on the maintenance of files', async () => {
+  const { locks, claim } = worker('former')
+  const { recovered } = await claim()
+  const name = maintenanceLock(recovered.ensemble)
+  expect(await tryLock(locks, name)).not.toBeNull()
+  const thief = worker('thief')
+  await evictOwners(thief.locks, 'shop', await offeredLogs(thief.locks, (await thief.claim()).recovered))
+  expect(await tryLock(thief.locks, name)).not.toBeNull()
+})
+
+test('a tab that makes no offer takes an evicted log without an upgrade, which the former owner would block', async () => {
+  const { former } = await evictFirst()
+  const next = await worker('next').claim({ isRevocable: false })
+  expect(next.recovered.replica).toBe(former.recovered.replica)
+  expect((await shared.databases.databases()).map(({ version }) => version)).toEqual([1, 1, 1])
+  await expect(append(former, 1)).rejects.toMatchObject({ code: 'StorageFailed' })
 })
 
 test('a former owner does not discard the log that another tab has taken over', async () => {

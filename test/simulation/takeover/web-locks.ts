@@ -77,11 +77,14 @@ export class SimulatedLocks {
           grant: () => answer(run),
           rob: () => answer(() => reject(new DOMException('stolen', 'AbortError'))),
         }
-        signal?.addEventListener('abort', () => {
+        const cancel = (): void => {
           if (isGranted) return
           end()
-          reject(signal.reason)
-        })
+          reject(signal?.reason)
+        }
+        signal?.addEventListener('abort', cancel)
+        // The signal may depend on one that outlives the run.
+        if (signal) this.#world.atEnd.push(() => signal.removeEventListener('abort', cancel))
         ask(() => {
           const isTaken = this.#queue.some((one) => one.name === name) || this.#conflicts(wanted)
           if (options.ifAvailable && isTaken) return answer(() => resolve(use(null)))
