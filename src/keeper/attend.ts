@@ -1,4 +1,5 @@
 import { swallow } from '../base/debug.ts'
+import { sessionToHex } from '../base/ids.ts'
 import { attempt } from '../signaling/uncaught.ts'
 import { endWhenForgotten } from './admin/signed-out.ts'
 import { keeperEvent } from './events.ts'
@@ -8,6 +9,7 @@ import { loadAhead, whenOnline } from './load-ahead.ts'
 import { loadRest } from './load-rest.ts'
 import { type CheckedOptions, FEATURES } from './options.ts'
 import { keepStorage } from './tab/persistence.ts'
+import { forgetOwnSession } from './tab/session-marks.ts'
 import { keepWorkerScript } from './worker-file.ts'
 
 /** The longest wait for an idle moment after a keeper has opened, in milliseconds. */
@@ -31,11 +33,16 @@ export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: st
   globalThis.addEventListener?.('pageshow', keepScript)
   if (persist !== false && role !== 'client' && server === undefined) void keepStorage(persist === true)
   endWhenForgotten(keeper, options, (why) => {
+    const session = sessionToHex(keeper.sessionId)
     keeper.dispatchEvent(keeperEvent('notice', why))
     attempt(() => onNotice?.(why))
     end(why.message)
-    // That page may be gone, and this one may have blocked the deletion while it was frozen.
-    setTimeout(() => backgroundChunk().then(({ resumeForgetting }) => resumeForgetting(), swallow()), RESUME_AFTER)
+    setTimeout(() => {
+      // Closing has written the session's record, perhaps just after the deletion had removed it.
+      forgetOwnSession(session)
+      // That page may be gone, and this one may have blocked the deletion while it was frozen.
+      backgroundChunk().then(({ resumeForgetting }) => resumeForgetting(), swallow())
+    }, RESUME_AFTER)
   })
 }
 

@@ -54,6 +54,9 @@ export function forgetSessions(locks: readonly string[]): void {
   })
 }
 
+/** Removes the record of a session of this page, whose `id` has 16 hexadecimal digits. */
+export const forgetOwnSession = (id: string): void => forgetSessions([...own].filter((lock) => lock.endsWith(id)))
+
 /**
  * Returns the recorded sessions of this browser's other pages. Some of those pages may still be
  * open.
