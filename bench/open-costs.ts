@@ -90,8 +90,13 @@ const twenty: Part = async (tabs, build, report) => {
 }
 
 /** Opens tabs that run tasks. Their journals are marked as used, which saves a minute's wait. */
-async function openWorkers(tabs: Tabs, count: number, build: Build): Promise<[Page, ...Page[]]> {
-  const pages = await openMany(tabs, count, build, `tasks-${count}`)
+async function openWorkers(
+  tabs: Tabs,
+  count: number,
+  build: Build,
+  ensemble = `tasks-${count}`,
+): Promise<[Page, ...Page[]]> {
+  const pages = await openMany(tabs, count, build, ensemble)
   await sleep(2000)
   await run(
     pages[0],
@@ -130,6 +135,25 @@ const one: Part = async (tabs, build, report) => {
   await page.close()
 }
 
+/** Today's logs on a phone have no journal, so that another tab can take them over. */
+const phone: Part = async (tabs, build, report) => {
+  const blank = await tabs.open(build)
+  await run(blank, 'localStorage.phone = true')
+  for (const count of [1, 3]) {
+    const pages = await openWorkers(tabs, count, build, `phone-${count}`)
+    const write = `const began = performance.now()
+      for (let i = 0; i < 300; i++) await keeper.setData('/value', String(i))
+      return (performance.now() - began) / 0.3`
+    await run(pages[0], `await keeper.create('/value')`)
+    const times: number[] = []
+    for (let i = 0; i < 6; i++) times.push(await run(pages[0], write))
+    report(`A single write on a phone with ${count} tab(s), µs`, median(times.slice(1)))
+    await closeAll(pages)
+  }
+  await run(blank, 'delete localStorage.phone')
+  await blank.close()
+}
+
 const WITH_LOCKS: readonly Build[] = ['Web Locks', '0.7', 'today']
 const PARTS: Readonly<Record<string, readonly [Part, readonly Build[]]>> = {
   used: [used, WITH_LOCKS],
@@ -137,6 +161,7 @@ const PARTS: Readonly<Record<string, readonly [Part, readonly Build[]]>> = {
   idle: [idle, WITH_LOCKS],
   six: [six, ['0.7', 'today']],
   one: [one, ['0.6', '0.7', 'today']],
+  phone: [phone, ['0.7', 'today']],
 }
 
 /** Runs the named parts, or all of them if there are none. */

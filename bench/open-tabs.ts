@@ -32,6 +32,7 @@ const address = ${JSON.stringify(MODULES[build])}
 window.notices = []
 Object.defineProperty(document, 'hidden', { get: () => 'hidden' in sessionStorage })
 Object.defineProperty(document, 'visibilityState', { get: () => (document.hidden ? 'hidden' : 'visible') })
+if ('phone' in localStorage) Object.defineProperty(navigator, 'userAgent', { value: 'Android' })
 window.hide = () => {
   sessionStorage.hidden = true
   document.dispatchEvent(new Event('visibilitychange'))
