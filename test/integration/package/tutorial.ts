@@ -31,7 +31,11 @@ async function convert(count: number, ...pages: [Page, ...Page[]]): Promise<void
   await expect(pages[0].locator('input')).toBeEnabled()
   await pages[0].setInputFiles('input', await drawPhotos(pages[0], count))
   for (const page of pages) {
-    await expect(page.locator('img')).toHaveCount(count)
+    await expect(page.locator('img'))
+      .toHaveCount(count)
+      .catch(async (cause: unknown) => {
+        throw new Error(`${cause}\nThe page says: ${await page.locator('p').first().textContent()}`)
+      })
     await expect(page.locator('img').last()).toHaveJSProperty('naturalWidth', 160)
   }
 }
