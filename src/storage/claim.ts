@@ -294,7 +294,9 @@ export function newerVoters(
 
 type FreeLogOptions = Pick<ClaimOptions, 'name' | 'votersOf' | 'demandReadable' | 'isUnused' | 'journals'>
 
-/** Runs `use` while this worker holds all free logs. Returns null if another tab is claiming one. */
+/**
+ * Runs `use` while this worker holds all free logs. Returns null if another tab is claiming one.
+ */
 async function withFreeLogs<T>(
   options: FreeLogOptions & { readonly readsAll?: boolean },
   locks: Locks,

@@ -7,7 +7,9 @@ import type { Locks } from './locks.ts'
 import { databaseName, type Identity } from './names.ts'
 import { evictOwners, type OfferedLog, offeredLogs } from './revocable.ts'
 
-/** How long a running worker, or a database that nobody blocks, may take to answer, in milliseconds. */
+/**
+ * How long a running worker, or a database that nobody blocks, may take to answer, in milliseconds.
+ */
 const ANSWER_MS = 1000
 
 /** The steps of an eviction, for one worker. */
@@ -67,7 +69,9 @@ async function isBlocked(databases: IDBFactory, name: string): Promise<boolean> 
   }
 }
 
-/** Resolves with false if `ask` gets its answer in time, or if this worker was stopped meanwhile. */
+/**
+ * Resolves with false if `ask` gets its answer in time, or if this worker was stopped meanwhile.
+ */
 function goesUnanswered(ask: (answered: () => void) => void): Promise<boolean> {
   const began = Date.now()
   return new Promise((resolve) => {

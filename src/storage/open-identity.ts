@@ -58,7 +58,9 @@ export async function openIdentity(
   return { log, recovered, lock: offer?.name ?? replicaLock(identity), mayReopen, release, discard }
 }
 
-/** Lets other tabs take the log over if this worker falls silent, and reports that to its replica. */
+/**
+ * Lets other tabs take the log over if this worker falls silent, and reports that to its replica.
+ */
 async function offerOpenLog(locks: Locks, { log, recovered }: OpenedLog, claim: HeldLock): Promise<Offer | null> {
   const offer = await offerLog(locks, recovered, claim)
   if (offer === null) return null

@@ -331,7 +331,9 @@ export class ReopeningTab implements Backend {
     )
   }
 
-  /** Restarts the replica with the best free log. Every switch of tabs may, so there is no backoff. */
+  /**
+   * Restarts the replica with the best free log. Every switch of tabs may, so there is no backoff.
+   */
   readonly #changeLog = (why: KeeperError): void => {
     debug?.('role', `the replica restarts: ${why.message}`)
     this.sessionHost.deadline?.expireIfDue()

@@ -64,7 +64,9 @@ export class Tab implements Backend {
    * log was replaced. If this is null, the end is reported like any failure.
    */
   onrestart: ((why: KeeperError) => void) | null = null
-  /** Replaces `onrestart` if another tab has taken over the log, or a better one has become free. */
+  /**
+   * Replaces `onrestart` if another tab has taken over the log, or a better one has become free.
+   */
   onotherlog: ((why: KeeperError) => void) | null = null
   /** Receives the worker's confirmations of the session. See `HoldDeadline.confirmed`. */
   onconfirmed: ((age: number | null) => void) | null = null

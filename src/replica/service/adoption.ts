@@ -443,7 +443,10 @@ export class Adoption {
     for (const { replica } of [...this.#adopted.values()]) await replica.close()
   }
 
-  /** True if a new worker would prefer an adopted log: a voter's to an observer's, else a longer one. */
+  /**
+   * True if a new worker would prefer an adopted log: a voter's to an observer's, else a longer
+   * one.
+   */
   #hasBetterLog(): boolean {
     const own = this.#parts.main.peer
     const peers = [own, ...[...this.#adopted.values()].map(({ replica }) => replica.peer)]

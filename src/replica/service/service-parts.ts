@@ -71,7 +71,10 @@ export interface ServiceParts {
   readonly locks: LockManager
   /** Omitted if this replica stores no task files. */
   files?(context: FilesContext): TaskFiles
-  /** Cancels the lock requests of the storage and the files, now and later (see storage/lock-requests.ts). */
+  /**
+   * Cancels the lock requests of the storage and the files, now and later (see
+   * storage/lock-requests.ts).
+   */
   endLockRequests?(): void
   /** Ends this worker. */
   exit(): void

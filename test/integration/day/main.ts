@@ -73,7 +73,10 @@ if (values.stop && values.engine === 'firefox') refuse('--stop needs Chromium or
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
 
-/** With odd seeds or `--stop`, Chromium poses as a phone, where the library stores its log differently. */
+/**
+ * With odd seeds or `--stop`, Chromium poses as a phone, where the library stores its log
+ * differently.
+ */
 async function startChromium(userDataDir: string, seed: number): Promise<Browser> {
   const { executablePath } = await findWholeChromium()
   const args = [...chromiumArgs(), ...(seed % 2 === 1 || values.stop ? [`--user-agent=${ANDROID}`] : [])]

@@ -96,7 +96,9 @@ export class User {
     await this.collect()
   }
 
-  /** Waits for the visible page's calls. If a notice asks for the other tabs, they run meanwhile. */
+  /**
+   * Waits for the visible page's calls. If a notice asks for the other tabs, they run meanwhile.
+   */
   async #use(): Promise<void> {
     if ((await this.run('window.day?.useUntilAdvised()')) !== 'advised') return
     this.#log('follows the notice')

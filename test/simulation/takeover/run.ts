@@ -167,7 +167,10 @@ export class TakeoverRun {
     await this.#demandServed('O5', scene.tabs)
   }
 
-  /** True if the user must close this stopped tab: it has a log that it does not offer, or opens one. */
+  /**
+   * True if the user must close this stopped tab: it has a log that it does not offer, or opens
+   * one.
+   */
   #makesOthersWait({ worker, device, isOlder }: Tab): boolean {
     const held = worker === null ? [] : device.locks.heldBy(worker)
     const logs = held.flatMap((name) => claimedBy(name) ?? [])

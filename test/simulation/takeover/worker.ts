@@ -114,7 +114,9 @@ export class TabWorker implements Client {
     return [disk, (await tryIdentity(this.#locks, disk)) as HeldLock]
   }
 
-  /** Fences the log after about `ms` milliseconds, and offers it unless the tab runs release 0.7. */
+  /**
+   * Fences the log after about `ms` milliseconds, and offers it unless the tab runs release 0.7.
+   */
   async #open(disk: DiskState, lock: HeldLock, ms: number): Promise<Offer | null> {
     await this.#sleep(this.#scene.world.random('opening').exp(ms))
     moveJournal(disk)
