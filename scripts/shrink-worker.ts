@@ -99,17 +99,19 @@ export function withoutUnusedMethods(code: string, internal: readonly string[]):
   return rest === code ? code : withoutUnusedMethods(rest, internal)
 }
 
-/** The parts of dependencies that pages use, and that tree shaking leaves in the worker too. */
-const ONLY_FOR_PAGES = [
+/** What the worker does not use, but tree shaking leaves in it. */
+const UNUSED_PARTS = [
   // The shortcuts of idb, such as `db.get`. The worker opens all its transactions explicitly.
   /^(?:const|var) readMethods\b[\s\S]*?^replaceTraps\([\s\S]*?^\}\)\);$/m,
   // Comlink's release of proxies, of which the worker creates none.
   /^(?:(?:const|var) proxyFinalizers = )?"FinalizationRegistry" in globalThis &&[\s\S]*?^\}\);$/m,
+  // The details of Zab's marks, which only the tests print.
+  /(?<=\bmark\(orders, "[\w-]+"), .*(?=\);$)/gm,
 ]
 
-function withoutPageParts(code: string): string {
-  return ONLY_FOR_PAGES.reduce((rest, part) => {
-    if (!part.test(rest)) throw new Error(`The worker lacks ${part}: update ONLY_FOR_PAGES.`)
+function withoutUnusedParts(code: string): string {
+  return UNUSED_PARTS.reduce((rest, part) => {
+    if (rest.search(part) < 0) throw new Error(`The worker lacks ${part}: update UNUSED_PARTS.`)
     return rest.replace(part, (text) => text.replace(/./g, ' '))
   }, code)
 }
@@ -126,7 +128,7 @@ export const shrinkWorker: Plugin = {
     if (name !== 'replica') return null
     const internal = internalMethods(source)
     // Declarations of one kind can be joined. The spaces keep the columns of the source map.
-    const trimmed = withoutUnusedMethods(withoutPageParts(source), internal).replace(/^const /gm, 'var   ')
+    const trimmed = withoutUnusedMethods(withoutUnusedParts(source), internal).replace(/^const /gm, 'var   ')
     const { code, map } = await minify(trimmed, {
       module: true,
       ecma: 2020,

@@ -2,9 +2,14 @@
 // need, but that tree shaking keeps.
 import type { Plugin } from 'rolldown'
 
+const COMLINK = /comlink[\\/]dist[\\/]esm[\\/]comlink\.mjs/
+
 const UNUSED = [
   // `Comlink.proxy`, which makes the page and the worker each contain the other's half of Comlink.
-  { file: /comlink[\\/]dist[\\/]esm[\\/]comlink\.mjs/, part: /\["proxy", proxyTransferHandler\],/ },
+  { file: COMLINK, part: /\["proxy", proxyTransferHandler\],/ },
+  // The page only calls the worker's methods: it sets no property, and constructs nothing.
+  { file: COMLINK, part: /case "(?:SET|CONSTRUCT|ENDPOINT)"[\s\S]*?break;/g },
+  { file: COMLINK, part: /^ {8}(?:set|construct)\(_target[\s\S]*?^ {8}\},/gm },
   // Async iteration over stores, indexes and cursors.
   { file: /idb[\\/]build[\\/]index\.js/, part: /^const advanceMethodProps[\s\S]*(?=^export)/m },
   // Checks of argument types and of reuse. The only caller hashes a Uint8Array with a new instance.
@@ -16,10 +21,13 @@ export const slimDependencies: Plugin = {
   transform: {
     filter: { id: UNUSED.map(({ file }) => file) },
     handler(code, id) {
-      const part = UNUSED.find(({ file }) => file.test(id))?.part
-      if (!part?.test(code)) throw new Error(`slim-dependencies.ts does not fit ${id}: it lacks ${part}.`)
-      // The line breaks stay, so that the source map stays valid.
-      return { code: code.replace(part, (text) => text.replace(/./g, '')), map: null }
+      let rest = code
+      for (const { part } of UNUSED.filter(({ file }) => file.test(id))) {
+        if (rest.search(part) < 0) throw new Error(`slim-dependencies.ts does not fit ${id}: it lacks ${part}.`)
+        // The line breaks stay, so that the source map stays valid.
+        rest = rest.replace(part, (text) => text.replace(/./g, ''))
+      }
+      return { code: rest, map: null }
     },
   },
 }
