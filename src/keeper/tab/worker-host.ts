@@ -11,6 +11,7 @@ import type { FileKeeper } from '../../files/api.ts'
 import type { filesBehind } from '../../files/port.ts'
 import type { Answering, Reply } from '../../replica/service/reply.ts'
 import type {
+  EstimateRequest,
   EventMessage,
   ReplicaService,
   Started,
@@ -78,7 +79,13 @@ export class WorkerHost {
     this.#worker = worker
     this.#directPort = isWebKit() ? directPorts(worker) : null
     this.#service = withKeptMethods(Comlink.wrap<Answering<ReplicaService>>(worker))
-    worker.addEventListener('message', ({ data }: MessageEvent<Partial<EventMessage> | null>) => {
+    worker.addEventListener('message', ({ data }: MessageEvent<Partial<EventMessage & EstimateRequest> | null>) => {
+      const port = data?.estimateTo
+      if (port)
+        void navigator.storage
+          .estimate()
+          .catch(swallow())
+          .then((result) => port.postMessage(result))
       if (data?.event !== undefined && !this.#life.isOver) this.#onevent(data.event)
     })
     worker.addEventListener('error', (event) => {

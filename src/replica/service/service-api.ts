@@ -334,3 +334,8 @@ export type WorkerEvent =
    * temporary. A new worker can open the log once this worker has released its lock.
    */
   | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly mayRestart?: boolean }
+
+/** Asks the page to post the result of `navigator.storage.estimate` to this port. */
+export interface EstimateRequest {
+  readonly estimateTo: MessagePort
+}
