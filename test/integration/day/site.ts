@@ -9,6 +9,10 @@ import { application, type Settings } from './page.ts'
 const TOP = fileURLToPath(new URL('../../..', import.meta.url))
 const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>A day</title>'
 
+/** Puppeteer does not notice when Firefox restores a cached page. A Web Lock prevents that. */
+const STAY_OUT_OF_CACHE = `if (navigator.userAgent.includes('Firefox/'))
+  navigator.locks.request('elsewhere', { mode: 'shared' }, () => new Promise(() => {}))`
+
 export interface SiteOptions extends Omit<Settings, 'library'> {
   /** The default is today's build. */
   readonly release: Release | undefined
@@ -30,6 +34,6 @@ export function serveSite(folder: string, { release, hasExchange, ...rest }: Sit
     `window.day = (${application})(${JSON.stringify(settings)})`,
   ]
   writeFileSync(join(folder, 'index.html'), `${HEAD}<script>${script.join(';\n')}</script>`)
-  writeFileSync(join(folder, 'elsewhere.html'), HEAD)
+  writeFileSync(join(folder, 'elsewhere.html'), `${HEAD}<script>${STAY_OUT_OF_CACHE}</script>`)
   return serveFolder(folder, { 'cache-control': 'max-age=86400' })
 }
