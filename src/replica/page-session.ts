@@ -36,7 +36,7 @@ export class PageSession {
   #hasHolds = false
   /** The session's timeout in milliseconds, or 0 if the tree does not have the session. */
   #timeout = 0
-  /** Null until this replica has served. The page judges until then. */
+  /** Null until this replica has served, also after an abort. The page judges until then. */
   #confirmedAt: number | null = null
   /** The role in which the replica serves, or null. */
   #role: Following | Leading | null = null
@@ -97,6 +97,8 @@ export class PageSession {
     }
     if (!this.#hasHolds || this.#confirmedAt === null || this.isAlive) return
     this.#hasHolds = false
+    // The page may get a new hold before the next tick, which must not inherit this deadline.
+    this.#confirmedAt = null
     this.onconfirmed(null)
   }
 

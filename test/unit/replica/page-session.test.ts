@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest'
+import { PageSession } from '../../../src/replica/page-session.ts'
+import { Server } from '../../../src/sessions/server.ts'
+import { threeVoters } from './tabs.ts'
+import { during } from './virtual-time.ts'
+
+test('a hold that follows an aborted one before the next tick starts from the last contact', async () => {
+  const { time, tabs } = await threeVoters()
+  const client = tabs[1].client()
+  await during(time, client.sync())
+  const server = Object.assign(new Server(), { keepAlive: () => 10_000 })
+  const session = new PageSession(tabs[1].replica.peer, server, time.platform())
+  let aborts = 0
+  session.onconfirmed = () => {
+    aborts += 1
+  }
+  session.keep(client.sessionId, true)
+  session.ticked(true)
+  // No sync is answered meanwhile.
+  await time.advance(12_000)
+  session.ticked(true)
+  expect(aborts).toBe(1)
+  session.keep(client.sessionId, true)
+  await time.advance(50)
+  session.ticked(true)
+  expect(aborts).toBe(1)
+})
