@@ -258,10 +258,11 @@ export class ReopeningTab implements Backend {
     if (this.#isCached || (!isRunning && this.#away === null)) return
     const others = marksOfOthers(this.ensembleId)
     const hasOtherRun = (): boolean => marksOfOthers(this.ensembleId).join() !== others.join()
+    // The worker reports a new link only with its next tick, so the records count too.
+    const wasAlone = tab.isAlone && others.every(([, mark]) => mark !== 'open')
     if (keepsReplica) {
       // Another page can continue without a lone replica only by evicting it, and then it records
       // a session.
-      const wasAlone = tab.isAlone
       void before('resume', () => {
         if (!wasAlone || hasOtherRun()) this.sessionHost.deadline?.expire()
       })
@@ -270,7 +271,7 @@ export class ReopeningTab implements Backend {
     const session = this.#session === null || this.#over.signal.aborted ? null : tab.session
     const timesOutAt = Date.now() + this.#sessionTimeout
     session?.mark(timesOutAt)
-    const isAlone = session?.isMarked && tab.isAlone && others.every(([, mark]) => mark !== 'open')
+    const isAlone = session?.isMarked && wasAlone
     const resumed = before('resume', () => {
       const hasStoodStill = isAlone && !session.wasEnded && !hasOtherRun()
       if (session?.wasEnded || (!hasStoodStill && Date.now() >= timesOutAt)) this.#endSession()
