@@ -1,6 +1,7 @@
 // Follows the tutorial step by step. Only addresses and the package's source differ.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Browser, chromium, expect as hasty, type Page } from '@playwright/test'
 import { freePorts, HOST } from '../../../bench/free-ports.ts'
 import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
@@ -11,6 +12,9 @@ import { Shell } from './shell.ts'
 import { serveFolder } from './static-server.ts'
 
 const expect = hasty.configure({ timeout: 60_000 })
+
+/** The witness starts about 2 s after the invitation, and gets the vote a second later. */
+const VOTE_MOVES_MS = 8000
 
 /** The blocks of the tutorial of 0.7 that are the files of its first two steps. */
 const RELEASED_STEPS = [
@@ -45,6 +49,8 @@ async function twoDevices(browser: Browser, url: string): Promise<void> {
   await computer.getByRole('button', { name: 'Add a device' }).click()
   const phone = await device(browser, (await computer.locator('a').getAttribute('href')) ?? '', 'Mobile')
   await convert(3, computer, phone)
+  // Playwright closes a page like a crash, so the vote must have moved to the signaling server.
+  await sleep(VOTE_MOVES_MS)
   await computer.close()
   await convert(2, phone)
   await expect(phone.locator('figure')).toHaveText([/by a phone \w{4}/, /by a phone \w{4}/])
