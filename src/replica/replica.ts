@@ -149,7 +149,7 @@ export class Replica implements RunningReplica {
   }
 
   start(): void {
-    // A theft before this replica existed was reported to nobody.
+    // The lock may have been stolen before this replica registered its `onlost` listener.
     this.#ownership?.confirm(() => undefined)
     this.#ticker.start()
     this.#space.ticked()

@@ -8,7 +8,7 @@ import { databaseName, type Identity } from './names.ts'
 import { evictOwners, type OfferedLog, offeredLogs } from './revocable.ts'
 
 /**
- * How long a running worker, or a database that nobody blocks, may take to answer, in milliseconds.
+ * The timeout of a probe of another worker or of its database, in milliseconds.
  */
 const ANSWER_MS = 1000
 
