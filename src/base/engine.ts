@@ -3,7 +3,7 @@
 
 let known: { readonly of?: object | undefined; readonly text: string } = { text: '' }
 
-/** Reads the text only once, because in Firefox that blocks a worker while its page is busy. */
+/** Caches the user agent, because in Firefox reading it blocks a worker while its page is busy. */
 function userAgent(): string {
   const { navigator } = globalThis as { navigator?: { userAgent?: string } }
   if (known.of !== navigator) known = { of: navigator, text: navigator?.userAgent ?? '' }

@@ -36,7 +36,9 @@ export class PageSession {
   #hasHolds = false
   /** The session's timeout in milliseconds, or 0 if the tree does not have the session. */
   #timeout = 0
-  /** Null until this replica has served, also after an abort. The page judges until then. */
+  /**
+   * Null at the start and after an abort, until the replica serves. The page's timer applies then.
+   */
   #confirmedAt: number | null = null
   /** The role in which the replica serves, or null. */
   #role: Following | Leading | null = null

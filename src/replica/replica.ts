@@ -332,7 +332,7 @@ export class Replica implements RunningReplica {
     try {
       const gap = now - this.#turnBeganAt
       if (gap > TIMES.clockGap) {
-        // Another tab may have taken the log over meanwhile, and then nothing may leave this one.
+        // Another tab may have taken the log over during the gap, so the turn waits for a check.
         if (this.#ownership?.isRecent === false) return this.#ownership.confirm(() => this.#scheduleTurn())
         // A leader subtracts the gap from its clock. It could not hear any session during the gap,
         // so none may expire because of it.

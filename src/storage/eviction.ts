@@ -7,9 +7,7 @@ import type { Locks } from './locks.ts'
 import { databaseName, type Identity } from './names.ts'
 import { evictOwners, type OfferedLog, offeredLogs } from './revocable.ts'
 
-/**
- * The timeout of a probe of another worker or of its database, in milliseconds.
- */
+/** The timeout of a probe of another worker or of its database, in milliseconds. */
 const ANSWER_MS = 1000
 
 /** The steps of an eviction, for one worker. */

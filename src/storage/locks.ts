@@ -115,7 +115,7 @@ function hold(locks: Locks, name: string, options: RequestOptions): Promise<Held
         return new Promise<void>((release) => resolve({ release, stolen }))
       })
       .catch((error: unknown) => {
-        // Only a theft rejects a request that was granted.
+        // A granted request rejects only if the lock is stolen.
         onStolen()
         reject(error)
       })

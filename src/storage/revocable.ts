@@ -52,8 +52,8 @@ export async function offerLog(
   void claim.stolen?.then(() => {
     wasStolen = true
   })
-  // The query sees a theft that has not been reported yet. The report remains if this worker has
-  // taken the free lock again, as it does when it looks for logs to delete.
+  // The query detects a steal before this worker is notified. `wasStolen` is still needed, because
+  // this worker may reacquire the free lock when it looks for logs to delete.
   const isOwner = async (): Promise<boolean> => holderOf(await locks.query(), lockName) === self && !wasStolen
   return { name, release, isOwner: () => isOwner().catch(swallow(false)) }
 }
@@ -67,7 +67,7 @@ const dutiesOf = ({ ensemble }: Identity): string[] => [adoptionLock(ensemble), 
 
 /**
  * Lists the offers of other workers in `self`'s ensemble, as far as an eviction would free a lock.
- * A former owner may have woken briefly, and taken up a duty.
+ * A former owner may have woken briefly, and acquired the adoption or maintenance lock.
  */
 export async function offeredLogs(locks: Locks, self: Identity): Promise<OfferedLog[]> {
   const state = await locks.query()

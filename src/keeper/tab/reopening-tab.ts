@@ -333,7 +333,8 @@ export class ReopeningTab implements Backend {
   }
 
   /**
-   * Restarts the replica with the best free log. Every switch of tabs may, so there is no backoff.
+   * Restarts the replica with the best free log. There is no backoff, because this can happen on
+   * every tab switch.
    */
   readonly #changeLog = (why: KeeperError): void => {
     debug?.('role', `the replica restarts: ${why.message}`)

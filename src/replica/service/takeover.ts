@@ -53,7 +53,7 @@ export class Takeover {
     this.#state = 'stopped'
   }
 
-  /** A vote at a signaling server needs no other tab. */
+  /** True if the page is visible and has no leader, unless a signaling server has the vote. */
   get #isNeeded(): boolean {
     const { role, visibility, history } = this.#parts.peer
     const hasLeader = role.kind !== 'looking' && role.phase !== 'discovery'
