@@ -37,9 +37,9 @@ test('a restart of the storage returns running tasks without a retry, and `share
 
 test('a handler that meets dead Blobs before any restart is not blamed, but other failures count', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
+  await page.evaluate(() => void Object.defineProperty(navigator, 'userAgent', { value: 'AppleWebKit/605' }))
   await open(page, 'dead')
   const seen = await page.evaluate(async () => {
-    Object.defineProperty(navigator, 'userAgent', { value: 'AppleWebKit/605' })
     const made: Blob[] = []
     window.Blob = new Proxy(Blob, {
       construct: (...given) => made[made.push(Reflect.construct(given[0], given[1])) - 1] as Blob,
