@@ -14,7 +14,7 @@ import type { Entry } from '../zab/entry.ts'
 import { HIGHEST_FORMAT } from '../zab/membership.ts'
 import type { ClaimOptions } from './claim.ts'
 import { withTail } from './journal.ts'
-import { type JournalFiles, OPFS } from './journal-files.ts'
+import { answered, type JournalFiles, OPFS } from './journal-files.ts'
 import type { HeldLock } from './locks.ts'
 import type { Identity } from './names.ts'
 import { type ReadOptions, readLog, readTail, recordEntries } from './recover.ts'
@@ -207,9 +207,11 @@ export async function joinsUnused(
   }
   for (const { identity, lock } of local) {
     if (identity.ensemble !== ensemble || lock !== null) continue
-    const log = await open(identity)
-      .then((db) => readUnlessUsed(db, demandReadable, journals, (entries) => judge(entries)?.unused === false))
-      .catch(swallow())
+    const reading = open(identity).then((db) =>
+      readUnlessUsed(db, demandReadable, journals, (entries) => judge(entries)?.unused === false),
+    )
+    // An owner that was stopped inside a transaction blocks its log until it runs again.
+    const log = await answered(reading).catch(swallow())
     // Undefined: the log is used or unreadable. Null: it has no identity record yet.
     if (log === undefined) return false
     const found = judge(log?.entries ?? [])

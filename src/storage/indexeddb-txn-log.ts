@@ -32,7 +32,7 @@ import {
   readTail,
   recordEntries,
 } from './recover.ts'
-import { freeSpace, hasRoom } from './room.ts'
+import { estimate, freeSpace, hasRoom } from './room.ts'
 import type { Database, IdentityRecord, LogRecord, Store } from './schema.ts'
 import { type Recovered, type StoredChange, TAKEN_OVER, type TxnLog } from './txn-log.ts'
 
@@ -144,11 +144,17 @@ async function openClaimed(
   }
 }
 
-/** Reads the identity record of this database, whether a worker holds its lock or not. */
+/**
+ * Reads the identity record of this database, whether a worker holds its lock or not. It avoids the
+ * other stores, which an owner that was stopped inside a transaction may block.
+ */
 export async function identityIn(databases: IDBFactory, name: string): Promise<IdentityRecord | undefined> {
   const db = await openDatabase(databases, name)
   try {
-    return await readIdentity(db)
+    return await transact(
+      () => db.transaction('identity'),
+      ({ store }) => store.get('identity'),
+    )
   } finally {
     db.close()
   }
@@ -217,9 +223,8 @@ class IndexedDbTxnLog implements TxnLog {
   }
 
   async usage(): Promise<{ readonly entries: number; readonly bytes: number | null }> {
-    const storage: StorageManager | undefined = globalThis.navigator?.storage
-    const estimate = await storage?.estimate?.()
-    return { entries: this.#layout.entries, bytes: estimate?.usage ?? null }
+    const { usage = null } = await estimate()
+    return { entries: this.#layout.entries, bytes: usage }
   }
 
   async close(): Promise<void> {

@@ -104,6 +104,27 @@ test.describe('severe failures in one browser', () => {
     await reopened.page.evaluate(() => window.keeper.create('/thawed').then(() => undefined))
   })
 
+  test('a new tab opens beside a log that is blocked by the transaction of a stopped tab', async () => {
+    const tabs = await threeVoters(puppets, 'blocked')
+    const ids = await Promise.all(tabs.map(async (tab) => String((await inspectPuppet(tab)).replica)))
+    // A new tab reads the log that the browser lists first.
+    const name = await tabs[0].page.evaluate(
+      async () => (await indexedDB.databases()).find((one) => one.name?.includes('/blocked/'))?.name as string,
+    )
+    await tabs[ids.findIndex((id) => name.endsWith(`/${id}`))]?.freezeSilently()
+    // Only a few freezes strike within a transaction, so this page keeps one open.
+    const opened = await puppets.open()
+    await opened.page.evaluate(async (database) => {
+      const request = indexedDB.open(database)
+      await new Promise((resolve) => request.addEventListener('success', resolve))
+      const store = request.result.transaction(['state', 'log', 'snapshot'], 'readwrite').objectStore('state')
+      const read = (): void => store.get('state').addEventListener('success', read)
+      read()
+    }, name)
+    await openKeeper(opened, 'blocked')
+    expect(await opened.page.evaluate(() => window.keeper.create('/new').then(({ path }) => path))).toBe('/new')
+  })
+
   test('two voters are frozen: the third reads locally; its writes complete when they thaw, or time out', async () => {
     const tabs = await threeVoters(puppets, 'reads')
     const [alive, ...others] = tabs
