@@ -91,6 +91,7 @@ const CI: Readonly<Record<string, Work>> = {
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
   'nemesis-jobs-space': space('--only', 'one,three,drain-three,drain-cache'),
   'nemesis-webkit': nemesis(1, '--workload', 'jobs', '--engine', 'webkit'),
+  'webkit-blobs': npm('test:webkit', '--dead-blobs'),
   'nemesis-pgbouncer': nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process'),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
   weigh: npm('weigh'),

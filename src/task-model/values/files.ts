@@ -4,10 +4,12 @@
 // A `Value` is an encoded input or result. One with files consists of *parts* (the metadata of each
 // file) and a text with placeholders for them. A file's `place` is its path in the value, such as
 // `input.photo`, and `as` is its original type. Large binary data is sent as a file, too.
+
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import type { FileKeeper, FileProgress, KeepOptions, OpenOptions } from '../../files/api.ts'
 import type { QueueContext } from '../queue-context.ts'
+import { isBlob } from './binary.ts'
 import { type FilePart, fileName, readPart, restoreFile } from './file-part.ts'
 import { isFileKind } from './item.ts'
 import { type UnstoredFile, withFiles } from './outgoing.ts'
@@ -120,10 +122,15 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
         onWaiting?.([...missing])
       },
     }
-    const content = await (keeper.read?.(part, terms) ?? keeper.open(part, terms))
-    if (missing.delete(part)) onWaiting?.([...missing])
-    report(ALL)
-    const restored = await restoreFile(part, content, part.type)
+    const read = async (): Promise<unknown> => {
+      const content = await (keeper.read?.(part, terms) ?? keeper.open(part, terms))
+      if (missing.delete(part)) onWaiting?.([...missing])
+      report(ALL)
+      return restoreFile(part, content, part.type)
+    }
+    let restored = await read()
+    // WebKit omits the pieces that have died with its network process. The stored file is intact.
+    if (isBlob(restored) && restored.size < part.size) restored = await read()
     if (restored instanceof Pack) packs.set(part.id, restored)
     for (const oldest of packs.keys()) if (packs.size > PACKS_KEPT) packs.delete(oldest)
     return restored

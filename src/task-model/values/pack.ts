@@ -42,9 +42,19 @@ export function packOf(first: Header['first'], items: readonly EncodedItem[]): F
   const length = new Uint8Array(LENGTH_BYTES)
   new DataView(length.buffer).setUint32(0, headerBytes.length)
   const parts = [length, headerBytes, ...positions.keys()]
-  if (end > READ_BYTES_MAX || parts.some(isBlob)) return new Blob(parts)
+  if (end > READ_BYTES_MAX || parts.some(isBlob)) return join(parts, LENGTH_BYTES + headerBytes.length + end)
   const bytes = concat(parts as Uint8Array[])
   return { bytes, size: bytes.length, type: '' }
+}
+
+/**
+ * Returns a Blob of all parts, which is unreadable if one of them is. WebKit would silently omit a
+ * Blob that has died with its network process, so that part is returned in place of the whole.
+ */
+function join(parts: Member['content'][], size: number): Blob {
+  const whole = new Blob(parts)
+  if (whole.size === size) return whole
+  return parts.filter(isBlob).find((part) => new Blob([part]).size < part.size) ?? whole
 }
 
 /** A pack of inputs. All tasks into which a batch splits share it, and their ids select from it. */

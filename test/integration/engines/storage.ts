@@ -1,5 +1,6 @@
-// `npm run test:webkit -- [--reloads N] [--aborts] [--cost]` tries WebKit's storage: see
-// docs/testing.md.
+// `npm run test:webkit -- [--reloads N] [--aborts] [--dead-blobs] [--cost]` tries WebKit's storage:
+// see docs/testing.md.
+import { deepEqual } from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,16 +11,21 @@ import { serve } from '../../browser/serve.ts'
 import { openBlank, untilLoaded } from './blank-page.ts'
 import type { Browser, Tab } from './browser.ts'
 import { launch } from './engines.ts'
-import { cpuTime } from './process.ts'
+import { cpuTime, killFamily } from './process.ts'
 import { Trail, within } from './trail.ts'
 import { launchWebKit } from './webkit.ts'
 
 const { values } = parseArgs({
-  options: { reloads: { type: 'string', default: '0' }, aborts: { type: 'boolean' }, cost: { type: 'boolean' } },
+  options: {
+    reloads: { type: 'string', default: '0' },
+    aborts: { type: 'boolean' },
+    'dead-blobs': { type: 'boolean' },
+    cost: { type: 'boolean' },
+  },
 })
 const reloads = Number(values.reloads)
-if (!Number.isInteger(reloads) || !(reloads > 0 || values.aborts || values.cost)) {
-  console.error('Pass --reloads with a positive number, --aborts or --cost.')
+if (!Number.isInteger(reloads) || !(reloads > 0 || values.aborts || values['dead-blobs'] || values.cost)) {
+  console.error('Pass --reloads with a positive number, --aborts, --dead-blobs or --cost.')
   process.exit(2)
 }
 
@@ -73,6 +79,35 @@ async function abortEach(tab: Tab): Promise<string> {
   return `the job has survived the abort of each of its ${aborted} transactions`
 }
 
+/** Adds a job in which every tenth input has died with the network process. */
+async function mapDeadBlobs(tab: Tab, { pid }: Browser): Promise<string> {
+  // A dead Blob keeps its size only if that was read before.
+  await tab.run(
+    `(window.dead = Array.from({ length: 8 }, () => new Blob(['dead']))).map((one, n) => n % 2 && one.size)`,
+  )
+  if (killFamily(pid, 'WebKitNetwork') === 0) throw new Error('There is no network process.')
+  const outcomes = await within(
+    tab.run(`(async () => {
+      while (!(await new Blob(['.']).text().catch(() => ''))) await new Promise((resolve) => setTimeout(resolve, 100))
+      const queue = (await tabkeeper.Keeper.open({ ensemble: 'dead' })).queue('texts')
+      await queue.worker({ read: (blob) => blob.text() })
+      const job = await queue.map('read', Array.from({ length: 80 }, (_, n) => dead[(n - 5) / 10] ?? new Blob([n])))
+      const outcomes = []
+      try {
+        for await (const { index, value } of job) outcomes[index] = value
+      } catch {
+        for (const { index, failure } of await job.failures()) outcomes[index] = failure.name
+      }
+      return outcomes
+    })()`),
+  )
+  deepEqual(
+    outcomes,
+    Array.from({ length: 80 }, (_, n) => (n % 10 === 5 ? 'UnreadableInput' : `${n}`)),
+  )
+  return 'only the dead inputs have failed'
+}
+
 /** Measures the CPU time of the whole browser for sequential calls, as the median of three rounds. */
 async function measureCost(tab: Tab, { pid }: Browser): Promise<string> {
   await tab.run(
@@ -107,6 +142,7 @@ const chromium =
 
 if (reloads > 0) await trial(launchWebKit, reloadUnderLoad)
 if (values.aborts) await trial(launchWebKit, abortEach)
+if (values['dead-blobs']) await trial(launchWebKit, mapDeadBlobs)
 if (values.cost)
   for (const start of [launchWebKit, chromium(), chromium('--user-agent=AppleWebKit/605')])
     await trial(start, measureCost)
