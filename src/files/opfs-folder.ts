@@ -1,13 +1,12 @@
 import { swallow } from '../base/debug.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
+import { estimate } from '../storage/room.ts'
 import type { Folder, OpenFile, ReadableFile } from './folder-store.ts'
 import type { FindPurpose } from './store.ts'
 
 /** How many bytes this origin may still store. */
 export async function quotaLeft(): Promise<number> {
-  // WebKitGTK has no `navigator.storage`.
-  const storage: StorageManager | undefined = navigator.storage
-  const { quota = Number.POSITIVE_INFINITY, usage = 0 } = (await storage?.estimate?.()) ?? {}
+  const { quota = Number.POSITIVE_INFINITY, usage = 0 } = await estimate()
   return Math.max(0, quota - usage)
 }
 

@@ -28,14 +28,9 @@ const SMALLEST = 250_000
  */
 export const isOutOfSpace = (error: unknown): boolean => String(error).includes('QuotaExceededError')
 
-let ask = (): Promise<StorageEstimate> | undefined => globalThis.navigator?.storage?.estimate?.()
-
-/** Replaces `navigator.storage.estimate` in this thread. */
-export function estimateBy(source: () => Promise<StorageEstimate>): void {
-  ask = source
-}
-
-export const estimate = async (): Promise<StorageEstimate> => (await ask()?.catch(swallow())) ?? {}
+/** Resolves with `{}` if the browser reports nothing. WebKitGTK has no `navigator.storage`. */
+export const estimate = async (): Promise<StorageEstimate> =>
+  (await globalThis.navigator?.storage?.estimate?.().catch(swallow())) ?? {}
 
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
 

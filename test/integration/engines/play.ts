@@ -19,6 +19,8 @@ export interface Page {
   sleepDuring<R>(act: () => Promise<R>): Promise<R>
   /** Runs a function in the page like `do`, and kills the tab's process as soon as it has ended. */
   crashAfter<R>(run: (keeper: Keeper) => R): Promise<Awaited<R>>
+  /** Resolves with a function that kills the tab's process immediately. */
+  prepareCrash(): Promise<() => Promise<void>>
   close(): Promise<void>
 }
 
@@ -96,13 +98,19 @@ export class Play {
         process.kill(pid, 'SIGSTOP')
         return act().finally(() => process.kill(pid, 'SIGCONT'))
       },
-      crashAfter: async (run) => {
-        const pid = await processOf(tab)
+      async crashAfter(run) {
+        const crash = await page.prepareCrash()
         const result = await page.do(run)
-        process.kill(pid, 'SIGKILL')
-        this.#pages.delete(tab)
-        await tab.close().catch(() => undefined)
+        await crash()
         return result as never
+      },
+      prepareCrash: async () => {
+        const pid = await processOf(tab)
+        return async () => {
+          process.kill(pid, 'SIGKILL')
+          this.#pages.delete(tab)
+          await tab.close().catch(() => undefined)
+        }
       },
       close: () => this.#close(tab),
     }

@@ -100,6 +100,27 @@ export const STORIES: Readonly<Record<string, Story>> = {
     equal(await got, 'got it')
   },
 
+  async 'A tab keeps its lock while its main thread is blocked, even if the other tabs crash'(play) {
+    if (play.browser.version.startsWith('WebKit')) return 'no, its workers need that thread'
+    const [holder, ...others] = await ledBy(play)
+    for (const page of others) await skipWaitForJournal(page)
+    const crashes = []
+    for (const page of others) crashes.push(await page.prepareCrash())
+    await holder.do(async (keeper) => {
+      await keeper.queue('files').add('unused', new Blob(['a stored file']))
+      Object.assign(window, { hold: await keeper.locks.acquire('door') })
+    })
+    const isLost = holder.do(async (keeper, ms) => {
+      const hold: Awaited<ReturnType<typeof keeper.locks.acquire>> = Reflect.get(window, 'hold')
+      for (const end = performance.now() + ms; performance.now() < end; );
+      await keeper.multi([hold.guard(), { op: 'create', path: '/after' }])
+      return hold.signal.aborted
+    }, LONGER_THAN_A_SESSION_MS)
+    await Promise.all([isLost, ...crashes.map((crash) => crash())])
+    equal(await isLost, false)
+    return 'yes'
+  },
+
   async 'One tab is elected, and another one when it closes'(play) {
     const [one, two] = await play.pages(2)
     const lead = (page: Page): Promise<string> =>
