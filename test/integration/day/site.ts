@@ -9,9 +9,12 @@ import { application, type Settings } from './page.ts'
 const TOP = fileURLToPath(new URL('../../..', import.meta.url))
 const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>A day</title>'
 
-/** Puppeteer does not notice when Firefox restores a cached page. A Web Lock prevents that. */
+/**
+ * Puppeteer does not notice when Firefox restores a cached page. A Web Lock keeps a page out of the
+ * cache, even if it is left before a keeper has taken one.
+ */
 const STAY_OUT_OF_CACHE = `if (navigator.userAgent.includes('Firefox/'))
-  navigator.locks.request('elsewhere', { mode: 'shared' }, () => new Promise(() => {}))`
+  navigator.locks.request('uncached', { mode: 'shared' }, () => new Promise(() => {}))`
 
 export interface SiteOptions extends Omit<Settings, 'library'> {
   /** The default is today's build. */
@@ -26,6 +29,7 @@ export function serveSite(folder: string, { release, hasExchange, ...rest }: Sit
   const settings: Settings = { ...rest, library: release ? './lib/tabkeeper.js' : './lib/index.js' }
   const script = [
     SWITCH_ON,
+    STAY_OUT_OF_CACHE,
     hasExchange ? '' : 'delete window.SharedWorker; delete window.RTCPeerConnection',
     // A duplicated tab starts with a copy of the session storage.
     'if (location.hash) Object.assign(sessionStorage, JSON.parse(decodeURIComponent(location.hash.slice(1))))',
