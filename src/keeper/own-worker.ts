@@ -18,7 +18,8 @@ export async function withOwnWorker<T>(start: (make: MakeWorker) => Promise<T>):
   try {
     if (workerFile.prefersCopy && workerFile.fromCopy !== null) return await start(workerFile.fromCopy)
   } catch (error) {
-    if (!(error instanceof WorkerUnreachable || hasCode(error, 'UpdateNeeded'))) throw error
+    // A copy may also load and then throw, because a bundler's code depends on the script's URL.
+    if (!hasCode(error, 'WorkerFailed', 'UpdateNeeded')) throw error
     workerFile.fromCopy = null
   }
   try {
@@ -30,7 +31,7 @@ export async function withOwnWorker<T>(start: (make: MakeWorker) => Promise<T>):
     try {
       if (workerFile.fromCopy !== null) return await start(workerFile.fromCopy)
     } catch (cause) {
-      if (!(cause instanceof WorkerUnreachable)) throw cause
+      if (!hasCode(cause, 'WorkerFailed')) throw cause
     }
     // If the file with the inline copy is missing too, the site has been redeployed since the page
     // was loaded.

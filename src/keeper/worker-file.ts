@@ -4,6 +4,11 @@ import { wait } from './page/clock.ts'
 
 /** Browsers freeze a page after it has been hidden for a minute or more. */
 const PROBE_EVERY_MS = 10_000
+/**
+ * The replica's code has five times as many bytes. A shorter script only loads it from other files,
+ * as in Next.js, so its copy would be of no use offline.
+ */
+const LOADER_BYTES = 100_000
 
 export type MakeWorker = () => Worker
 
@@ -21,7 +26,7 @@ export const workerFile: {
    * of another release.
    */
   prefersCopy: boolean
-  /** True if the copy could not be fetched, or if the page's policy forbids running it. */
+  /** True if no complete copy could be fetched, or if the page's policy forbids running it. */
   lacksCopy?: boolean
 } = { isInUse: false, prefersCopy: false, fromCopy: null }
 
@@ -40,7 +45,7 @@ export async function keepWorkerScript(): Promise<void> {
     .then((response) => response.blob())
     .catch(swallow(new Blob()))
   // Many hosts answer a path that is gone with the application's first page.
-  workerFile.lacksCopy = !script.type.includes('javascript')
+  workerFile.lacksCopy = !script.type.includes('javascript') || script.size < LOADER_BYTES
   if (workerFile.lacksCopy) return
   const copy = URL.createObjectURL(script)
   workerFile.fromCopy = () => new Worker(copy, options)

@@ -64,6 +64,16 @@ async function pack(into: string): Promise<string> {
   return join(into, packed.filename)
 }
 
+/** A keeper has fetched the copy of its worker's script after this many milliseconds. */
+const COPIED_AFTER_MS = 3000
+
+/** Playwright's pages cannot freeze, but these events make the keepers restart their workers. */
+async function writeAfterFreeze(page: Page): Promise<void> {
+  await page.waitForTimeout(COPIED_AFTER_MS)
+  for (const type of ['freeze', 'resume']) await page.evaluate((name) => document.dispatchEvent(new Event(name)), type)
+  await page.evaluate(() => window.app.write('/resumed', 'after a freeze'))
+}
+
 /** One tab writes, the other reads, after both have run the example at the same time. */
 async function twoTabs(context: BrowserContext, url: string): Promise<void> {
   const errors: string[] = []
@@ -84,6 +94,7 @@ async function twoTabs(context: BrowserContext, url: string): Promise<void> {
     await one.evaluate(() => window.app.write('/greeting', 'from the other tab'))
     const read = await two.evaluate(() => window.app.read('/greeting'))
     if (read !== 'from the other tab') throw new Error(`The second tab read ${JSON.stringify(read)}.`)
+    await writeAfterFreeze(two)
     if (errors.length > 0) throw new Error(errors.join('\n'))
   } finally {
     context.off('weberror', failed)
