@@ -155,6 +155,15 @@ test('the vote of a frozen tab is left alone, and adopted when that tab has died
   expect(last.adopted.has(1)).toBe(false)
 })
 
+test('an evicted tab is reported while its open log keeps a tab of 0.7 from using the vote', async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  last.frozen.add(1).add(2)
+  last.evicted.add(1).add(2)
+  await time.advance(10_000)
+  expect(last.notices).toEqual([SHOW_OR_CLOSE])
+})
+
 test('a frozen tab without a vote is not blamed for a wait', async () => {
   const { time, disks } = await threeDead()
   const last = new LastTab(time, 3, disks)

@@ -6,7 +6,7 @@ import { votersOfEntry } from '../../../src/replica/bootstrap.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { type AdoptedLog, Adoption } from '../../../src/replica/service/adoption.ts'
 import { Server } from '../../../src/sessions/server.ts'
-import { claimLock } from '../../../src/storage/names.ts'
+import { claimLock, offerPrefix } from '../../../src/storage/names.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { type MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { clientOf, helloOf, linkAll, Tab } from './tabs.ts'
@@ -38,6 +38,8 @@ export class LastTab {
   readonly elsewhere = new Set<number>()
   /** Replicas whose tabs are frozen, and hold their locks. */
   readonly frozen = new Set<number>()
+  /** Those of `frozen` whose claims were stolen. A tab of 0.7 has them, and cannot open the logs. */
+  readonly evicted = new Set<number>()
   /** Replicas whose logs cannot be read, and the error code. */
   readonly unreadable = new Map<number, ErrorCode>()
   /** Replicas whose logs can be read, but not used to start a replica. */
@@ -97,10 +99,11 @@ export class LastTab {
       main: this.replica,
       locks: {
         query: async () => ({
-          held: [...this.frozen].map((replica) => ({
-            name: claimLock({ ensemble: recovered.ensemble, replica: replica as ReplicaId }),
-            clientId: `worker ${replica}`,
-          })),
+          held: [...this.frozen].map((replica) => {
+            const identity = { ensemble: recovered.ensemble, replica: replica as ReplicaId }
+            const name = this.evicted.has(replica) ? `${offerPrefix(identity)}1` : claimLock(identity)
+            return { name, clientId: `worker ${replica}` }
+          }),
         }),
       },
       now: () => platform.now(),
