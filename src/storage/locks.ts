@@ -91,11 +91,10 @@ const both = (claim: HeldLock, endLife: () => void): HeldLock => ({
 })
 
 /** Waits for the lock. Rejects with the signal's reason. */
-export async function waitForLock(locks: Locks, name: string, signal: AbortSignal | undefined): Promise<HeldLock> {
+export function waitForLock(locks: Locks, name: string, signal: AbortSignal | undefined): Promise<HeldLock> {
   const { signal: leaving } = lockRequests
-  const lock = await hold(locks, name, { signal: AbortSignal.any([leaving, signal ?? leaving]) })
-  // Never null: without `ifAvailable` a request is granted or rejected.
-  return lock ?? waitForLock(locks, name, signal)
+  // The result is never null, because a request without `ifAvailable` is granted or rejected.
+  return hold(locks, name, { signal: AbortSignal.any([leaving, signal ?? leaving]) }) as Promise<HeldLock>
 }
 
 /** Requests a Web Lock, and keeps it by leaving the callback's promise pending until `release`. */
