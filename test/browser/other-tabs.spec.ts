@@ -106,6 +106,31 @@ for (const cause of ['the option `worker`', 'a policy without blob:'])
     expect(await resume(tab)).toEqual({ live: ['default', 'suspended', 'lost'], write: 'done' })
   })
 
+test("on a phone, a new tab takes over from a frozen one that has no copy of its worker's script", async () => {
+  const [frozen, other] = [await puppets.open(), await puppets.open()]
+  for (const { page } of [frozen, other])
+    await page.evaluate(() => void Object.defineProperty(navigator, 'userAgent', { value: 'Android' }))
+  const fetched = frozen.page.evaluate(
+    () =>
+      new Promise((resolve) => {
+        window.fetch = () => {
+          setTimeout(resolve)
+          return Promise.reject(new TypeError('offline'))
+        }
+      }),
+  )
+  await openKeeper(frozen, 'tabs', LONG)
+  await fetched
+  await hold(frozen)
+  // The log must be idle, because a freeze inside a transaction would block it.
+  await pause(3000)
+  await frozen.freeze()
+  await openKeeper(other, 'tabs', LONG)
+  expect(await count(other)).toBe(1)
+  expect((await resume(frozen)).live).not.toContain('default')
+  expect(await count(frozen)).toBe(2)
+})
+
 test('a frozen page with `inlineWorker` gives up its replica, and resumes offline', async () => {
   const tab = await puppets.open()
   await tab.page.evaluate(`import('/src/keeper/inline-worker.ts').then(async ({ inlineWorker }) => {
