@@ -27,7 +27,7 @@ export interface Page {
 /** One story in one browser. */
 export class Play {
   readonly #start: (profile: string) => Promise<Browser>
-  readonly #address: string
+  #address: string
   readonly #pages = new Set<Tab>()
   #browser: Browser
   #opened = 0
@@ -64,6 +64,11 @@ export class Play {
     } finally {
       await browser.close()
     }
+  }
+
+  /** Sets the session timeout of the pages that are opened from now on, in milliseconds. */
+  useSessionTimeout(ms: number): void {
+    this.#address += `&sessionTimeout=${ms}`
   }
 
   /** Opens the application in new tabs, side by side. Resolves when each has its keeper. */

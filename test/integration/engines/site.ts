@@ -9,7 +9,8 @@ const LIBRARY = './node_modules/tabkeeper/lib/index.js'
 
 /**
  * An application that opens its keeper when it loads, as applications do. Its address has the
- * ensemble's name, and perhaps a signaling server. `troubles` has all errors that it did not catch.
+ * ensemble's name, and perhaps a signaling server or a session timeout. `troubles` has all errors
+ * that it did not catch.
  */
 const APPLICATION = `<!doctype html>
 <html lang="en">
@@ -23,8 +24,9 @@ const APPLICATION = `<!doctype html>
       window.troubles = []
       addEventListener('error', ({ message, error }) => troubles.push(error?.stack ?? message))
       addEventListener('unhandledrejection', ({ reason }) => troubles.push(reason?.stack ?? String(reason)))
-      const { ensemble, signaling } = Object.fromEntries(new URLSearchParams(location.search))
+      const { ensemble, signaling, sessionTimeout } = Object.fromEntries(new URLSearchParams(location.search))
       const options = { ensemble, ...(signaling && { signaling: [signaling], secret: 'open sesame' }) }
+      if (sessionTimeout) options.sessionTimeout = Number(sessionTimeout)
       // WebKit may report a page as loaded before its modules have run, but never before this
       // script.
       window.opened = import('tabkeeper').then(async ({ Keeper }) => {

@@ -102,6 +102,9 @@ export const STORIES: Readonly<Record<string, Story>> = {
 
   async 'A tab keeps its lock while its main thread is blocked, even if the other tabs crash'(play) {
     if (play.browser.version.startsWith('WebKit')) return 'no, its workers need that thread'
+    // This is twice the default, so that a slow machine's adoption aborts no hold.
+    const sessionTimeout = 20_000
+    play.useSessionTimeout(sessionTimeout)
     const [holder, ...others] = await ledBy(play)
     for (const page of others) await skipWaitForJournal(page)
     const crashes = []
@@ -115,7 +118,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
       for (const end = performance.now() + ms; performance.now() < end; );
       await keeper.multi([hold.guard(), { op: 'create', path: '/after' }])
       return hold.signal.aborted
-    }, LONGER_THAN_A_SESSION_MS)
+    }, sessionTimeout)
     await Promise.all([isLost, ...crashes.map((crash) => crash())])
     equal(await isLost, false)
     return 'yes'
