@@ -107,7 +107,8 @@ for (const cause of ['the option `worker`', 'a policy without blob:'])
   })
 
 test("on a phone, a new tab takes over from a frozen one that has no copy of its worker's script", async () => {
-  const [frozen, other] = [await puppets.open(), await puppets.open()]
+  const frozen = await puppets.open()
+  const other = await puppets.open()
   for (const { page } of [frozen, other])
     await page.evaluate(() => void Object.defineProperty(navigator, 'userAgent', { value: 'Android' }))
   const fetched = frozen.page.evaluate(
@@ -127,7 +128,7 @@ test("on a phone, a new tab takes over from a frozen one that has no copy of its
   await frozen.freeze()
   await openKeeper(other, 'tabs', LONG)
   expect(await count(other)).toBe(1)
-  expect((await resume(frozen)).live).not.toContain('default')
+  expect(await resume(frozen)).toMatchObject({ live: expect.not.arrayContaining(['default']) })
   expect(await count(frozen)).toBe(2)
 })
 

@@ -67,7 +67,7 @@ export class Play {
   }
 
   /** Sets the session timeout of the pages that are opened from now on, in milliseconds. */
-  useSessionTimeout(ms: number): void {
+  setSessionTimeout(ms: number): void {
     this.#address += `&sessionTimeout=${ms}`
   }
 

@@ -104,7 +104,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     if (play.browser.version.startsWith('WebKit')) return 'no, its workers need that thread'
     // This is twice the default, so that a slow machine's adoption aborts no hold.
     const sessionTimeout = 20_000
-    play.useSessionTimeout(sessionTimeout)
+    play.setSessionTimeout(sessionTimeout)
     const [holder, ...others] = await ledBy(play)
     for (const page of others) await skipWaitForJournal(page)
     const crashes = []
