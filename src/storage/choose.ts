@@ -291,12 +291,16 @@ async function readSummary(db: Database, options: SurveyOptions): Promise<Summar
   }
 }
 
-/** A voter that has lost entries comes after a longer log, whose tab then brings it up to date. */
+/**
+ * A voter that has lost entries comes after a longer log, whose tab then brings it up to date. The
+ * highest id breaks a tie, as in an election. Otherwise an adopted replica would win, and its
+ * handover would suspend the page just after it has opened.
+ */
 const byPreference = (a: IdentityCandidate, b: IdentityCandidate): number =>
   Number(b.voter && !b.demoted) - Number(a.voter && !a.demoted) ||
   byNewestEntries(a, b) ||
   Number(b.voter) - Number(a.voter) ||
-  a.local.identity.replica - b.local.identity.replica
+  b.local.identity.replica - a.local.identity.replica
 
 export const byNewestEntries = (a: IdentityCandidate, b: IdentityCandidate): number =>
   b.currentEpoch - a.currentEpoch || b.last - a.last

@@ -346,6 +346,17 @@ describe('claimReplica', () => {
     expect(read.filter((bytes) => bytes > 0).length).toBeGreaterThan(1)
   })
 
+  it('opens the log with the highest replica id among equal voters, because that one wins the election', async () => {
+    const { claim } = browser()
+    const founder = await claim()
+    const others = [await claim(), await claim()]
+    for (const { log } of others) await log.write([{ kind: 'append', entries: founder.recovered.entries }], STRICT)
+    const tabs = [founder, ...others]
+    await Promise.all(tabs.map((tab) => tab.release()))
+    const voters = tabs.map(({ recovered }) => recovered.replica)
+    expect((await claim({ votersOf: () => voters })).recovered.replica).toBe(Math.max(...voters))
+  })
+
   it('opens the next best log if the snapshot of the best one is damaged, and deletes none', async () => {
     const { claim, databases } = browser()
     const [best, other] = [await claim(), await claim()]
