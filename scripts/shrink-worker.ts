@@ -105,6 +105,11 @@ const UNUSED_PARTS = [
   /^(?:const|var) readMethods\b[\s\S]*?^replaceTraps\([\s\S]*?^\}\)\);$/m,
   // Comlink's release of proxies, of which the worker creates none.
   /^(?:(?:const|var) proxyFinalizers = )?"FinalizationRegistry" in globalThis &&[\s\S]*?^\}\);$/m,
+  // Croner's `match`, and what only its timers and its unused options need.
+  /^\t\tlet \w+ = this\.fixedTimeRule === .*\n\t\tthis\.isFixedTime = .*$/m,
+  /^\tmatch\(\w+, \w+\) \{\n\t\tif \(!\w+\.starYear[\s\S]*?^\t\}$/m,
+  /^\t\tif \(this\.mode !== "auto"\) \{$[\s\S]*?^\t\t\}$/m,
+  /^\tstatic DAY_NAMES_QUARTZ = \{$[\s\S]*?^\t\};$/m,
   // The details of Zab's marks, which only the tests print.
   /(?<=\bmark\(orders, "[\w-]+"), .*(?=\);$)/gm,
 ]
