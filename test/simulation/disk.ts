@@ -224,7 +224,8 @@ export class SimulatedLog implements DatabaseLog {
 
   write(changes: readonly StoredChange[], options: Parameters<TxnLog['write']>[1]): Promise<void> {
     return this.#issue(() => {
-      this.#disk.flushed = options.relaxed ? (this.#disk.flushed ?? copyOf(this.#disk)) : null
+      const { flushed, journal } = this.#disk
+      this.#disk.flushed = options.relaxed ? (flushed ?? { ...copyOf(this.#disk), journal }) : null
       // A write of the journal's own does not know what is committed, and IndexedDB keeps that.
       const isJournals = changes.length > 0 && changes.every(({ kind }) => kind === 'journal')
       land(this.#disk, { changes, committed: isJournals ? this.#disk.committed : options.committed })
@@ -298,7 +299,8 @@ export class SimulatedLog implements DatabaseLog {
     // A crash of the browser's process loses nothing that was written. A power cut may lose relaxed
     // writes.
     if (flushed === null || !this.#world.random('power').is(0.5)) return false
-    Object.assign(this.#disk, flushed, { incarnation, demotions, ghosts, flushed: null })
+    // The journal is a separate file, so it may keep entries that follow a lost write.
+    Object.assign(this.#disk, flushed, { incarnation, demotions, ghosts, flushed: null, file: this.#disk.file })
     return true
   }
 

@@ -5,6 +5,9 @@
  * test/unit/zab/hostile.slow.test.ts.
  */
 export const REQUIRED_MARKS: readonly string[] = [
+  // Faults at an observer's promotion.
+  'crash-after-promotion',
+  'crash-before-promotion',
   // Elections.
   'candidate-lost',
   'disloyal-learner',

@@ -137,7 +137,7 @@ class SimulationRun {
     this.#clients = Pages === null ? new Clients(scene, this.#truth) : new Pages(scene)
     this.#backwards = new Backwards(scene)
     this.#injector = new FaultInjector(scene)
-    this.#triggered = new TriggeredFaults(this.#injector, scene)
+    this.#triggered = new TriggeredFaults(this.#injector, scene, (mark) => this.#count(mark, 1))
     const only = options.only === undefined ? null : new Set(options.only)
     this.#randomFaults = new RandomFaults(world, only, () => this.#healed)
   }

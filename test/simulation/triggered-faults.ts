@@ -43,11 +43,14 @@ interface TriggeredFault {
 export class TriggeredFaults {
   readonly #injector: FaultInjector
   readonly #scene: Scene
+  readonly #count: (mark: string) => void
   #armed: TriggeredFault[] = []
+  #isOver = false
   /** The observers that crash just before or after the write that promotes them. */
   readonly #promoted = new Map<Node, 'issue' | 'stored'>()
 
-  constructor(injector: FaultInjector, scene: Scene) {
+  constructor(injector: FaultInjector, scene: Scene, count: (mark: string) => void) {
+    this.#count = count
     this.#injector = injector
     this.#scene = scene
   }
@@ -60,6 +63,7 @@ export class TriggeredFaults {
   }
 
   disarm(): void {
+    this.#isOver = true
     this.#armed = []
     this.#promoted.clear()
   }
@@ -69,8 +73,9 @@ export class TriggeredFaults {
    * is sent.
    */
   onSend(from: ReplicaId, to: ReplicaId, messages: readonly Message[]): boolean {
-    if (this.#armed.length === 0) return true
+    if (this.#isOver) return true
     if (messages.some(({ kind }) => kind === 'candidate')) this.#onPromotion(this.#scene.nodes[to - 1])
+    if (this.#armed.length === 0) return true
     const struck = this.#due((place) => place.kind === 'send' && messages.some(({ kind }) => kind === place.message))
     if (struck === null) return true
     const [sender, receiver] = [this.#scene.nodes[from - 1], this.#scene.nodes[to - 1]]
@@ -105,6 +110,7 @@ export class TriggeredFaults {
     const role = this.#promoted.get(node) === kind ? node.replica?.peer.role : undefined
     if (role?.kind === 'following' && role.mode === 'follower') {
       this.#promoted.delete(node)
+      this.#count(kind === 'issue' ? 'crash-before-promotion' : 'crash-after-promotion')
       this.#scene.say(`ambush at ${kind} of the promotion of ${node.id}: crash`)
       this.#soon(node, () => this.#injector.crash(node, this.#scene.world.random('journal')))
     }
