@@ -294,7 +294,9 @@ export class FileHost implements FileKeeper {
     if (this.#maintains) return
     this.#maintains = true
     const { exclusive, clock, browser, replica, lasting, applied } = this.#parts
-    const { signal } = this.#over
+    // The lock can be stolen, and the loop must not continue without it.
+    const lost = new AbortController()
+    const signal = AbortSignal.any([this.#over.signal, lost.signal])
     const maintain = async (): Promise<void> => {
       const store = await this.#files()
       const client = (): ZnodeClient => this.#session()
@@ -309,6 +311,7 @@ export class FileHost implements FileKeeper {
       })
     }
     exclusive('files', signal, maintain).catch(() => {
+      lost.abort()
       this.#maintains = false
     })
   }

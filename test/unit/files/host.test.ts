@@ -44,6 +44,21 @@ it('a file that one tab keeps can be opened in another tab of its browser', asyn
   expect(await tabs.until(other.client.exists(`/tk/files/${kept.ref.id}`))).toBeNull()
 })
 
+it('the maintenance ends when its lock is stolen', async () => {
+  const lock: { steal?(why: Error): void; loop?: Promise<unknown> } = {}
+  const { host } = await new Browser(tabs).tab(undefined, {
+    exclusive: (_name, _signal, act) =>
+      new Promise((_, reject) => {
+        lock.steal = reject
+        lock.loop = act().catch(() => 'ended')
+      }),
+  })
+  host.startMaintenance()
+  await tabs.pass(COLLECTED)
+  lock.steal?.(new Error('stolen'))
+  expect(await tabs.until(Promise.resolve(lock.loop))).toBe('ended')
+})
+
 it('the space of a file is released if its task was not written, and only then', async () => {
   const browser = new Browser(tabs)
   const tab = await browser.tab()
