@@ -6,7 +6,7 @@ import type { ReplicaId } from '../base/ids.ts'
 import { decodeConfig, isVoter, votersOf } from '../zab/membership.ts'
 import { hasQuorum } from '../zab/quorum.ts'
 import type { LogBeside } from './database.ts'
-import type { JournalFiles } from './journal-files.ts'
+import { answered, type JournalFiles } from './journal-files.ts'
 import type { Recovered } from './txn-log.ts'
 
 /**
@@ -27,11 +27,10 @@ export async function withoutJournal(
   if (!isVoter(config, log.replica)) return record.zxid <= log.committed ? { ...log, lostJournal: true } : null
   const intact = new Set<ReplicaId>()
   for (const replica of votersOf(config)) {
-    // A log that uses no journal, as on a phone, has lost nothing.
-    const usesJournal = await stored
-      .find((one) => one.replica === replica)
-      ?.usesJournal()
-      .catch(swallow(true))
+    // A log that uses no journal, as on a phone, has lost nothing. One that a stopped tab blocks
+    // counts as intact too, because demotion is the safe choice.
+    const beside = stored.find((one) => one.replica === replica)
+    const usesJournal = beside && (await answered(beside.usesJournal()).catch(swallow(false)))
     // Some browsers refuse to read a journal that is in use.
     if (!usesJournal || (await journals.read({ ensemble: log.ensemble, replica }).catch(swallow())) !== null)
       intact.add(replica)

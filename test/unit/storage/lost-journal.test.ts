@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import { withoutJournal } from '../../../src/storage/lost-journal.ts'
 import { MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
@@ -21,4 +21,19 @@ test.each([
   const logs = stored.map((id) => ({ replica: Math.abs(id) as ReplicaId, usesJournal: async () => id > 0 }))
   const continued = await withoutJournal(log, logs, journals, false)
   expect(continued === null ? null : continued.copied).toBe(copied)
+})
+
+test('a replica whose journal was deleted is demoted if stopped tabs block the other logs', async () => {
+  const { time, tabs } = await threeVoters()
+  await time.advance(1000)
+  const log = new MemoryTxnLog(tabs[0].disk).recover()
+  const logs = [1, 2, 3].map((id) => ({
+    replica: id as ReplicaId,
+    usesJournal: () => (id === log.replica ? Promise.resolve(true) : new Promise<boolean>(() => undefined)),
+  }))
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const continued = withoutJournal(log, logs, new MemoryJournals(), false)
+  await vi.advanceTimersByTimeAsync(10_000)
+  expect(await continued).toBeNull()
 })
