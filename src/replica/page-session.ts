@@ -79,6 +79,15 @@ export class PageSession {
     return this.#confirmedAt === null ? 0 : this.#confirmedAt + limit(this.#timeout) - this.#clock.now()
   }
 
+  /**
+   * Must be called when the replica has ended for a restart. The page may just have opened a hold
+   * whose grant it received before a long sleep, and only this side knows how old that is.
+   */
+  ended(): void {
+    this.#role = null
+    if (this.#confirmedAt !== null && !this.isAlive) this.onconfirmed(null)
+  }
+
   /** Must be called on each tick, before the active sessions are reported. */
   ticked(serving: boolean): void {
     const now = this.#clock.now()

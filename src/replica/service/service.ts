@@ -524,8 +524,10 @@ export class Service implements ReplicaService {
   async #reportEnd(why: KeeperError | null): Promise<void> {
     const hasFailed = why?.code === 'StorageFailed'
     const isOwner = this.#started?.isOwner
-    if (this.#wantsOtherLog || (hasFailed && isOwner && !(await isOwner())))
+    if (this.#wantsOtherLog || (hasFailed && isOwner && !(await isOwner()))) {
+      this.#running.replica.pageSession.ended()
       return this.#post({ kind: 'otherLogNeeded' })
+    }
     const mayRestart = hasFailed && this.#started?.mayReopen?.() === true
     this.#post({ kind: 'ended', error: why && errorData(why), mayRestart })
   }

@@ -25,3 +25,21 @@ test('a hold that follows an aborted one before the next tick starts from the la
   session.ticked(true)
   expect(aborts).toBe(1)
 })
+
+test.each([
+  [1000, []],
+  [6000, [null]],
+])('a replica that ends %i ms after its last contact reports %j, even if it knows of no hold', async (ms, expected) => {
+  const { time, tabs } = await threeVoters()
+  const client = tabs[1].client()
+  await during(time, client.sync())
+  const server = Object.assign(new Server(), { keepAlive: () => 10_000 })
+  const session = new PageSession(tabs[1].replica.peer, server, time.platform())
+  const reports: (number | null)[] = []
+  session.onconfirmed = (age) => reports.push(age)
+  session.keep(client.sessionId, false)
+  session.ticked(true)
+  await time.advance(ms)
+  session.ended()
+  expect(reports).toEqual(expected)
+})
