@@ -186,7 +186,7 @@ async function claimOne(options: ClaimOptions): Promise<Claim> {
 export async function claimIdentity(
   options: Pick<ClaimOptions, 'name' | 'locks' | 'databases' | 'demandReadable' | 'signal' | keyof JournalOptions>,
   identity: Identity,
-): Promise<Pick<Claim, 'log' | 'recovered' | 'release'> | null> {
+): Promise<Pick<Claim, 'log' | 'recovered' | 'lock' | 'release'> | null> {
   const databases = options.databases ?? globalThis.indexedDB
   const locks = options.locks ?? (globalThis.navigator.locks as Locks)
   const name = databaseName(options.name, identity)

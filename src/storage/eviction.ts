@@ -29,14 +29,7 @@ export const browserEviction = (locks: Locks, name: string, self: Identity): Evi
   evict: (logs) => evictOwners(locks, name, logs),
 })
 
-/** Answers the probes of the offer with this name, until the returned function is called. */
-export function answerProbes(offer: string): () => void {
-  const channel = new BroadcastChannel(offer)
-  channel.onmessage = () => channel.postMessage(true)
-  return () => channel.close()
-}
-
-/** Resolves with true if the worker that has made this offer does not answer. */
+/** Resolves with true if neither the worker that has made this offer nor its page answers. */
 function isSilent(offer: string): Promise<boolean> {
   const channel = new BroadcastChannel(offer)
   return goesUnanswered((answered) => {

@@ -3,10 +3,10 @@
 // entries.
 
 import { replicaLock } from '../base/liveness-locks.ts'
+import { answerProbes } from './answer-probes.ts'
 import type { LocalIdentity } from './choose.ts'
 import type { Claim, ClaimOptions } from './claim.ts'
 import { deleteDatabase, openDatabase, storageFailed } from './database.ts'
-import { answerProbes } from './eviction.ts'
 import { fenceByMark } from './fencing.ts'
 import { type JournalOptions, type OpenedLog, openIndexedDbLog } from './indexeddb-txn-log.ts'
 import { OPFS } from './journal-files.ts'

@@ -13,12 +13,14 @@ import type { Answering, Reply } from '../../replica/service/reply.ts'
 import type {
   EstimateRequest,
   EventMessage,
+  OfferNotice,
   ReplicaService,
   Started,
   StartOptions,
   WaitNotice,
   WorkerEvent,
 } from '../../replica/service/service-api.ts'
+import { answerProbes } from '../../storage/answer-probes.ts'
 import type { KeeperEvents } from '../api.ts'
 import { startupChunk } from '../lazy-startup.ts'
 import { suspendsWorkers } from '../page/leaving.ts'
@@ -35,6 +37,9 @@ const ANSWER_MS = 15_000
 const TURN_MS = 2500
 /** Replaces TURN_MS once the queue has moved, because tabs that open together slow each other down. */
 const BUSY_TURN_MS = 10_000
+
+/** What the worker sends besides the answers to calls. */
+type WorkerMessage = Partial<EventMessage & EstimateRequest & OfferNotice> | null
 
 type Calls = Omit<ReplicaService, 'hello' | 'start' | 'leave'>
 
@@ -70,6 +75,8 @@ export class WorkerHost {
   #directPorts = 0
   /** Ends when the worker is gone, and then rejects all pending calls. */
   readonly #life = new Lifetime()
+  /** One function for each log that the worker has offered to other tabs. */
+  readonly #stopAnswering: (() => void)[] = []
   #files: ReturnType<typeof filesBehind> | null = null
   /** Why the worker died. Null while it is alive, and after `leave` or `terminate` has ended it. */
   #cause: KeeperError | null = null
@@ -79,14 +86,17 @@ export class WorkerHost {
     this.#worker = worker
     this.#directPort = isWebKit() ? directPorts(worker) : null
     this.#service = withKeptMethods(Comlink.wrap<Answering<ReplicaService>>(worker))
-    worker.addEventListener('message', ({ data }: MessageEvent<Partial<EventMessage & EstimateRequest> | null>) => {
+    worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       const port = data?.estimateTo
       if (port)
         void navigator.storage
           .estimate()
           .catch(swallow())
           .then((result) => port.postMessage(result))
-      if (data?.event !== undefined && !this.#life.isOver) this.#onevent(data.event)
+      if (this.#life.isOver) return
+      // A hidden page must not answer, because it gets the probes even while it is frozen.
+      if (data?.offer) this.#stopAnswering.push(answerProbes(data.offer, () => !document.hidden))
+      if (data?.event) this.#onevent(data.event)
     })
     worker.addEventListener('error', (event) => {
       // The event of a script that cannot be loaded has no message.
@@ -291,6 +301,7 @@ export class WorkerHost {
   #abandon(error: KeeperError): void {
     this.#life.end(error)
     this.#files?.end(error)
+    for (const stop of this.#stopAnswering) stop()
   }
 
   /** Unwraps a reply into its value or its KeeperError. Rejects if the worker ends first. */

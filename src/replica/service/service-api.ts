@@ -335,6 +335,11 @@ export type WorkerEvent =
    */
   | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly mayRestart?: boolean }
 
+/** Asks the page to answer the probes of the offer with this name (see storage/revocable.ts). */
+export interface OfferNotice {
+  readonly offer: string
+}
+
 /** Asks the page to post the result of `navigator.storage.estimate` to this port. */
 export interface EstimateRequest {
   readonly estimateTo: MessagePort
