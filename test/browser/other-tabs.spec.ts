@@ -132,6 +132,24 @@ test("on a phone, a new tab takes over from a frozen one that has no copy of its
   expect(await count(frozen)).toBe(2)
 })
 
+test('on a phone, a visible tab is not evicted while its worker is busy, as when it loads a large tree', async () => {
+  const [busy, other] = [await puppets.open(), await puppets.open()]
+  for (const { page } of [busy, other])
+    await page.evaluate(() => void Object.defineProperty(navigator, 'userAgent', { value: 'Android' }))
+  // Both pages are visible, like two windows side by side.
+  await busy.page.evaluate(() => void Object.defineProperty(document, 'hidden', { value: false }))
+  await openKeeper(busy, 'tabs', LONG)
+  // The log must be idle, because an unfinished transaction would prevent an eviction too.
+  await pause(3000)
+  const [worker] = busy.page.workers()
+  const blocked = worker?.evaluate(() => {
+    for (const end = performance.now() + 8000; performance.now() < end; );
+  })
+  await Promise.all([blocked, openKeeper(other, 'tabs', LONG)])
+  expect([await count(other), await count(busy)]).toEqual([1, 2])
+  expect(busy.page.workers().map((one) => one === worker)).toEqual([true])
+})
+
 test('a frozen page with `inlineWorker` gives up its replica, and resumes offline', async () => {
   const tab = await puppets.open()
   await tab.page.evaluate(`import('/src/keeper/inline-worker.ts').then(async ({ inlineWorker }) => {
@@ -172,6 +190,28 @@ for (const release of ['this release', '0.7'] as const) {
     expect(await count(frozen)).toBe(3)
   })
 }
+
+test('default holds abort before a `resume` listener that captures the event', async () => {
+  await open()
+  const tab = await open()
+  await hold(tab)
+  const seen = await tab.page.evaluateHandle(() => {
+    const aborted: unknown[] = []
+    addEventListener('resume', () => aborted.push(window.lockHolds['default']?.signal.aborted), { capture: true })
+    return aborted
+  })
+  await tab.freeze()
+  await resume(tab)
+  expect(await seen.jsonValue()).toEqual([true])
+})
+
+test('a keeper that is closed as its page freezes releases all its Web Locks', async () => {
+  const tab = await open()
+  await tab.page.evaluate(() => document.addEventListener('freeze', () => void window.keeper.close()))
+  await tab.freeze()
+  await tab.thaw()
+  await expect.poll(() => tab.page.evaluate(async () => (await navigator.locks.query()).held)).toEqual([])
+})
 
 test('a crashed sibling leaves a lone page, but a cleared localStorage does not', async () => {
   const [tab, sibling] = [await open(), await open()]

@@ -53,8 +53,11 @@ export class ReopeningTab implements Backend {
   }
   /** Called each time a new replica has started. */
   onrenewed: (() => void) | null = null
-  /** Emits `failed` when the replica restarts because of its storage. */
-  readonly #storage = new EventTarget()
+  /**
+   * Emits `failed` when the replica restarts because of its storage, and `resume` before the
+   * application's listeners get the page's event of that name.
+   */
+  readonly #events = new EventTarget()
   readonly #open: (signal: AbortSignal, mustBeStored: boolean) => Promise<Tab>
   readonly #notice: TabListener['notice']
   /** Aborts when the keeper closes. */
@@ -105,7 +108,10 @@ export class ReopeningTab implements Backend {
     // A listener that is added while the event is captured runs after all others. So task workers
     // and the application can still write in theirs.
     const freezeLast = (): void => document.addEventListener('freeze', frozen, { once: true })
-    globalThis.addEventListener?.('freeze', freezeLast, { capture: true, signal: this.#closed.signal })
+    const options = { capture: true, signal: this.#closed.signal }
+    globalThis.addEventListener?.('freeze', freezeLast, options)
+    // This listener is added now, because the application's may capture the event too.
+    globalThis.addEventListener?.('resume', () => this.#events.dispatchEvent(new Event('resume')), options)
   }
 
   get id(): string {
@@ -159,7 +165,7 @@ export class ReopeningTab implements Backend {
       this.#lasting(async (tab) => act(await tab.openFiles()))
     return {
       browser: this.#tab.started.browser,
-      onRestart: (listener, signal) => this.#storage.addEventListener('failed', listener, { signal }),
+      onRestart: (listener, signal) => this.#events.addEventListener('failed', listener, { signal }),
       store: (...given) => call((files) => files.store(...given)),
       copy: (...given) => call((files) => files.copy(...given)),
       drop: (id) => call((files) => files.drop(id)),
@@ -263,7 +269,7 @@ export class ReopeningTab implements Backend {
     if (keepsReplica) {
       // Another page can continue without a lone replica only by evicting it, and then it records
       // a session.
-      void before('resume', () => {
+      void before(this.#events, 'resume', () => {
         if (!wasAlone || hasOtherRun()) this.sessionHost.deadline?.expire()
       })
       return
@@ -272,7 +278,7 @@ export class ReopeningTab implements Backend {
     const timesOutAt = Date.now() + this.#sessionTimeout
     session?.mark(timesOutAt)
     const isAlone = session?.isMarked && wasAlone
-    const resumed = before('resume', () => {
+    const resumed = before(this.#events, 'resume', () => {
       const hasStoodStill = isAlone && !session.wasEnded && !hasOtherRun()
       if (session?.wasEnded || (!hasStoodStill && Date.now() >= timesOutAt)) this.#endSession()
       // This also shows the other frozen pages that this one has run.
@@ -296,6 +302,7 @@ export class ReopeningTab implements Backend {
         await this.#start(true)
       })
     } catch (error) {
+      if (this.#over.signal.aborted) return
       // Without a usable copy of the worker's script, the page has to wait for the network.
       if (hasCode(error, 'WorkerFailed', 'UpdateNeeded'))
         await unlessAborted(new Promise<void>(whenOnline), this.#over.signal)
@@ -321,8 +328,8 @@ export class ReopeningTab implements Backend {
     // Chromium calls the listeners of `pageshow` in the order in which they were added, even those
     // that capture. But it fires `resume` first.
     const over = new AbortController()
-    addEventListener('resume', check, { capture: true, signal: over.signal })
-    const shown = before('pageshow', check).then(() => over.abort())
+    this.#events.addEventListener('resume', check, { signal: over.signal })
+    const shown = before(globalThis, 'pageshow', check).then(() => over.abort())
     this.#wait(
       shown.then(() => this.#start(false)),
       (error) => {
@@ -348,7 +355,7 @@ export class ReopeningTab implements Backend {
     const hasFailed = why.code === 'StorageFailed'
     this.#relapses = hasFailed && pageClock.now() - this.#restartedAt < STABLE_MS ? this.#relapses + 1 : 0
     this.#restart(this.#retry(why))
-    if (hasFailed) this.#storage.dispatchEvent(new Event('failed'))
+    if (hasFailed) this.#events.dispatchEvent(new Event('failed'))
   }
 
   /** Starts a replica after the failure `why`, with backoff. */
@@ -398,5 +405,9 @@ export class ReopeningTab implements Backend {
 }
 
 /** Runs `act` at the next such event, before the application's listeners, and then resolves. */
-const before = (type: 'pageshow' | 'resume', act: () => void): Promise<void> =>
-  new Promise((resolve) => addEventListener(type, () => resolve(act()), { once: true, capture: true }))
+const before = (
+  target: Pick<EventTarget, 'addEventListener'>,
+  type: 'pageshow' | 'resume',
+  act: () => void,
+): Promise<void> =>
+  new Promise((resolve) => target.addEventListener(type, () => resolve(act()), { once: true, capture: true }))

@@ -320,6 +320,8 @@ export class Tab implements Backend {
     if (this.#why !== null) return this.releaseSession()
     await this.#closeReplica()
     this.#end(new KeeperError('Closed', 'The keeper was closed.'))
+    // A freeze may have ended the tab meanwhile, which keeps the session's lock.
+    this.releaseSession()
   }
 
   /**
