@@ -10,6 +10,7 @@
 // - Firefox and WebKit abort imports when a navigation begins, so a page counts as left from then.
 // - WebKit's workers need the main thread, and so does a page's connection to a signaling server.
 //   There, a blocked page counts as stopped.
+// - A blocked page cannot accept new links, so the user opens or reloads no tab during a block.
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

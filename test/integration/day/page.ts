@@ -80,8 +80,8 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     }
     const before = new Set(holds.keys())
     if (text === 'resumed' || text === 'restored') enterAll()
-    // No event tells a page that its process was stopped, so its holds count from its next write.
-    onProven = text === 'continued' ? enterAll : null
+    // No event tells the keeper of a stop or a block, so the holds count from the next write.
+    onProven = text === 'continued' || text === 'unblocked' ? enterAll : null
     void round()
   }
   let isLeft = false
@@ -136,6 +136,14 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     if (loss !== 'released' && !isExcused) record({ kind: 'aborted', text: `${name}: ${loss}` })
   }
 
+  /** Makes the user wait for this work, so that the day fails if it hangs. */
+  function track<T>(work: Promise<T>): Promise<T> {
+    const settled = Promise.allSettled([work])
+    pending.add(settled)
+    void settled.then(() => pending.delete(settled))
+    return work
+  }
+
   /** Records a call and its outcome. Resolves with null if it fails. */
   async function call<T>(name: string, input: string, act: () => Promise<T>): Promise<T | null> {
     const before = { state, blocks, stopped: awake.signal, isVisible: !document.hidden }
@@ -148,7 +156,7 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     }
     record({ kind: 'call', name, input })
     try {
-      const value = await act()
+      const value = await track(act())
       if (!before.stopped.aborted) state = 'running'
       if (!before.stopped.aborted && name === 'count') {
         provenAwake = before.stopped
@@ -238,8 +246,7 @@ export function application({ library, options, linksNeedMainThread }: Settings)
         ),
       ]),
     )
-    pending.add(calls)
-    return calls.finally(() => pending.delete(calls))
+    return track(calls)
   }
 
   const loading = import(library)

@@ -123,6 +123,8 @@ export class User {
       await this.#use()
     }
     for (const tab of this.#hidden) await this.#close(tab)
+    // A page that has been through the day must still be a candidate.
+    await this.run('window.day?.finish()')
     await this.#goto('index')
   }
 
