@@ -70,6 +70,29 @@ export function checkStoppedPages(entries: readonly Entry[]): Violations {
   }
 }
 
+/** How long after a block the other pages may still learn of its effects, in milliseconds. */
+const AFTER_BLOCK_MS = 2000
+
+/**
+ * Leaves out what hidden pages have lost while they waited for the vote of a blocked page in
+ * WebKit. Only a page that has reported the missing quorum during that block is excused.
+ */
+export function withoutWaitsForBlockedVoters(entries: readonly Entry[]): Entry[] {
+  const notes = (pattern: RegExp): Entry[] => entries.filter((one) => one.kind === 'note' && pattern.test(one.text))
+  const unblocked = notes(/^unblocked$/)
+  const reports = notes(/^NoQuorum/)
+  const waits = notes(/^blocked$/).flatMap((block) => {
+    const end = unblocked.find(({ page, at }) => page === block.page && at >= block.at)?.at ?? block.at
+    return reports
+      .filter(({ page, at }) => page !== block.page && at > block.at && at < end)
+      .map(({ page }) => ({ page, from: block.at, to: end + AFTER_BLOCK_MS }))
+  })
+  const isLoss = (one: Entry): boolean => one.kind === 'aborted' || (one.kind === 'answer' && one.error !== undefined)
+  return entries.filter(
+    (one) => !(isLoss(one) && waits.some(({ page, from, to }) => page === one.page && one.at > from && one.at < to)),
+  )
+}
+
 /** Describes how long the visible page has waited for stopped tabs. */
 export function summarizeWaits(entries: readonly Entry[], switches: number): string[] {
   const opens = answersIn(entries)

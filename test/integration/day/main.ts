@@ -9,7 +9,8 @@
 // - Firefox keeps no page with a Web Lock in its back/forward cache, so Back reloads.
 // - Firefox and WebKit abort imports when a navigation begins, so a page counts as left from then.
 // - WebKit's workers need the main thread, and so does a page's connection to a signaling server.
-//   There, a blocked page counts as stopped.
+//   There, a blocked page counts as stopped. In WebKit, hidden tabs that need its vote wait for it,
+//   and may lose their holds and sessions.
 // - A blocked page cannot accept new links, so the user opens or reloads no tab during a block.
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -33,6 +34,7 @@ import {
   summarizeWaits,
   timeOf,
   type Violations,
+  withoutWaitsForBlockedVoters,
 } from './checks.ts'
 import { leaveOlderLog, OLDER_COUNTER } from './older-log.ts'
 import type { Totals } from './page.ts'
@@ -137,7 +139,8 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
     const entries = [...user.entries.values()].sort((a, b) => a.at - b.at)
     for (const { at, page, ...rest } of entries) log(`${page} ${JSON.stringify(rest)}`, at)
     const check = values.stop ? checkStoppedPages : checkPages
-    const broken = Object.entries({ ...check(entries), ...ending }).filter(([, found]) => found.length > 0)
+    const judged = values.engine === 'webkit' && vote === 'tabs' ? withoutWaitsForBlockedVoters(entries) : entries
+    const broken = Object.entries({ ...check(judged), ...ending }).filter(([, found]) => found.length > 0)
     console.log(`seed ${seed}, vote at the ${vote}: ${broken.length === 0 ? 'passed' : `FAILED, see \`sort ${file}\``}`)
     const waits = values.stop ? summarizeWaits(entries, user.switches) : []
     for (const line of [...summarize(entries), ...waits]) console.log(`  ${line}`)
