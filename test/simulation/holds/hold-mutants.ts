@@ -5,7 +5,7 @@ const mutant = (name: string, why: string, ...edits: Mutant['edits']): Mutant =>
   name,
   why,
   harness: 'holds',
-  budget: 100,
+  budget: 400,
   edits,
 })
 
