@@ -8,7 +8,9 @@ import type { Recovered, TxnLog } from '../../storage/txn-log.ts'
 import { aboutOf } from '../../transport/hello.ts'
 import type { Hello } from '../../transport/peer-link.ts'
 import { configOf, configZxid, lastZxid } from '../../zab/history.ts'
-import { isVoter } from '../../zab/membership.ts'
+import { isVoter, votersOf } from '../../zab/membership.ts'
+import type { Peer } from '../../zab/peer.ts'
+import { hasQuorum, quorumConfig } from '../../zab/quorum.ts'
 import type { ReplicaListener, StateChange } from '../api.ts'
 import { localLink } from '../links/local-link.ts'
 import type { Replica } from '../replica.ts'
@@ -71,8 +73,6 @@ interface Adopted {
    * the one that was adopted later.
    */
   readonly linked: Set<ReplicaId>
-  /** The replicas that may be needed to elect a leader, by its own log. */
-  electorate: readonly ReplicaId[]
   /** When its vote stopped being needed, in milliseconds. Null while the vote is needed. */
   unneededSince: number | null
   /** When it gets the dispatcher, in milliseconds. Null if it does not lead, or has it already. */
@@ -115,6 +115,10 @@ const HANDOVER_MS = 1000
  */
 const REPORT_AFTER_MS = 6000
 const SILENT_TAB = 'This page waits for another tab of this browser, which may be frozen: show that tab, or close it.'
+
+/** Returns the replica whose log has the newest configuration. */
+const newestOf = (peers: readonly Readonly<Peer>[]): Readonly<Peer> =>
+  peers.reduce((a, b) => (configZxid(b.history) > configZxid(a.history) ? b : a))
 
 /**
  * Runs ("adopts") the replicas of dead tabs. If a browser died with all its voters, and one tab is
@@ -265,8 +269,7 @@ export class Adoption {
     // them are adopted.
     if (electorate.length === 0) return this.#adoptAll(await this.#inTime(this.#parts.storedReplicas))
     const known = this.#adopted.size
-    const named = [...this.#adopted.values()].flatMap((one) => one.electorate)
-    await this.#adoptAll([...new Set([...electorate, ...named])])
+    await this.#adoptAll([...electorate, ...this.#adopted.keys()])
     if (readsOtherLogs && this.#adopted.size === known) await this.#adoptAll(await this.#votersInFreeLogs())
   }
 
@@ -284,25 +287,33 @@ export class Adoption {
     return voters ?? []
   }
 
+  /** Adopts these replicas, and the voters that their logs name, as far as they are free. */
   async #adoptAll(ids: readonly ReplicaId[]): Promise<void> {
+    const wanted = new Set(ids)
+    for (const id of wanted) {
+      await this.#adoptIfFree(id)
+      const one = this.#adopted.get(id)
+      if (one) for (const voter of votersOf(configOf(one.replica.peer.history))) wanted.add(voter)
+    }
+  }
+
+  async #adoptIfFree(id: ReplicaId): Promise<void> {
     const { hello, main } = this.#parts
-    for (const id of ids) {
-      if (id === hello.replica || this.#adopted.has(id)) continue
-      // A link within this browser does not prove that its tab is alive, because a MessagePort
-      // reports no crash. The replica's lock decides.
-      const link = main.peer.links.get(id)
-      if (link !== undefined && link.about.browser !== hello.browser) continue
-      if (this.#parts.now() < (this.#unreadable.get(id) ?? 0)) continue
-      // If one replica cannot be claimed, the others still can.
-      const adoptedLog = await this.#claim(id).catch((error: unknown) => this.#noteFailure(id, error))
-      if (!adoptedLog) continue
-      if (this.#closed) return adoptedLog.release()
-      try {
-        this.#adopt(id, adoptedLog)
-      } catch (error) {
-        this.#noteFailure(id, error)
-        await adoptedLog.release()
-      }
+    if (this.#closed || id === hello.replica || this.#adopted.has(id)) return
+    // A link within this browser does not prove that its tab is alive, because a MessagePort
+    // reports no crash. The replica's lock decides.
+    const link = main.peer.links.get(id)
+    if (link !== undefined && link.about.browser !== hello.browser) return
+    if (this.#parts.now() < (this.#unreadable.get(id) ?? 0)) return
+    // If one replica cannot be claimed, the others still can.
+    const adoptedLog = await this.#claim(id).catch((error: unknown) => this.#noteFailure(id, error))
+    if (!adoptedLog) return
+    if (this.#closed) return adoptedLog.release()
+    try {
+      this.#adopt(id, adoptedLog)
+    } catch (error) {
+      this.#noteFailure(id, error)
+      await adoptedLog.release()
     }
   }
 
@@ -352,9 +363,7 @@ export class Adoption {
 
   #adopt(id: ReplicaId, source: AdoptedLog): void {
     const replica = this.#parts.make(source, {
-      changed: ({ electorate }) => {
-        adopted.electorate = electorate
-      },
+      changed: () => undefined,
       leading: () => {
         adopted.dispatchesAt = this.#parts.now() + HANDOVER_MS
       },
@@ -376,7 +385,6 @@ export class Adoption {
       replica,
       hello,
       linked: new Set(),
-      electorate: [],
       unneededSince: null,
       dispatchesAt: null,
     }
@@ -425,22 +433,41 @@ export class Adoption {
   }
 
   /**
-   * Releases the adopted replicas if they have not led to a quorum here, but only if another page
-   * of this browser can adopt them. A page that is linked only to other devices restarts instead,
-   * to open the best log as its own replica, which they can reach.
+   * Releases the adopted replicas if they cannot lead to a quorum here, or have not for a long time,
+   * but only if another page of this browser can adopt them. A page that is linked only to other
+   * devices restarts instead, to open the best log as its own replica, which they can reach.
    */
   async #giveBack(now: number): Promise<void> {
     const { hello, main } = this.#parts
     const waitingTime = UNSERVED_MS + (hello.replica % 8) * 1000
     if (this.#adopted.size === 0 || this.#unservedSince === null) return
+    const pages = [...main.peer.links].filter(([, { about }]) => about.adopted !== true)
+    const siblings = pages.filter(([, { about }]) => about.browser === hello.browser).map(([id]) => id)
+    if (this.#needsVoteOf(siblings)) return this.#releaseAll(TIMES.adoptAfter)
     if (now - Math.max(this.#adoptedAt, this.#unservedSince) < waitingTime) return
-    const pages = [...main.peer.links.values()].filter(({ about }) => about.adopted !== true)
-    if (!pages.some(({ about }) => about.browser === hello.browser)) {
-      if (pages.length > 0 && this.#hasBetterLog()) this.#parts.restart()
-      return
-    }
-    this.#pausedUntil = now + waitingTime
+    if (siblings.length > 0) return this.#releaseAll(waitingTime)
+    if (pages.length > 0 && this.#hasBetterLog()) this.#parts.restart()
+  }
+
+  /** Closes the adopted replicas, and adopts none for `pause` milliseconds. */
+  async #releaseAll(pause: number): Promise<void> {
+    this.#pausedUntil = this.#parts.now() + pause
     for (const { replica } of [...this.#adopted.values()]) await replica.close()
+  }
+
+  /**
+   * True if the adopted replicas are no quorum, and one of these pages has a vote while this page
+   * has none. Then only that page can use them. This page's log may have been too old to show that.
+   */
+  #needsVoteOf(siblings: readonly ReplicaId[]): boolean {
+    const config = quorumConfig(newestOf(this.#peers()))
+    if (config === null || isVoter(config, this.#parts.hello.replica)) return false
+    return siblings.some((id) => isVoter(config, id)) && !hasQuorum(config, (id) => this.#adopted.has(id))
+  }
+
+  /** The cores of the page's own replica and of the adopted ones. */
+  #peers(): readonly Readonly<Peer>[] {
+    return [this.#parts.main.peer, ...[...this.#adopted.values()].map(({ replica }) => replica.peer)]
   }
 
   /**
@@ -449,8 +476,8 @@ export class Adoption {
    */
   #hasBetterLog(): boolean {
     const own = this.#parts.main.peer
-    const peers = [own, ...[...this.#adopted.values()].map(({ replica }) => replica.peer)]
-    const newest = peers.reduce((a, b) => (configZxid(b.history) > configZxid(a.history) ? b : a))
+    const peers = this.#peers()
+    const newest = newestOf(peers)
     const votes = ({ options, demoted }: typeof own): number =>
       Number(!demoted && isVoter(configOf(newest.history), options.id))
     return peers.some(

@@ -356,9 +356,20 @@ test('an observer gives an adopted vote back, so that a page that can use it may
   const reloaded = new LastTab(time, 1, disks, held)
   await link(observer, reloaded)
   await time.advance(5000)
-  expect([[...observer.adopted.keys()], reloaded.adopted.size]).toEqual([[2], 0])
-  await time.advance(40_000)
-  expect(await serving([observer, reloaded])).toEqual([true, true])
+  expect([observer.countOf('2 released'), await serving([observer, reloaded])]).toEqual([1, [true, true]])
+})
+
+test('pages take turns with an adopted vote if none of them can use it', async () => {
+  const { time, disks } = await withObservers(2)
+  const held = new Set([1, 3])
+  const first = new LastTab(time, 4, disks, held)
+  await time.until(() => first.adopted.size > 0)
+  const second = new LastTab(time, 5, disks, held)
+  await link(first, second)
+  await time.advance(5000)
+  expect([first.countOf('2 released'), second.adopted.size]).toEqual([0, 0])
+  await time.advance(12_000)
+  expect([first.countOf('2 released'), second.adopted.size]).toEqual([1, 1])
 })
 
 test('a dead tab is adopted although a link to it has opened after its death', async () => {
@@ -458,4 +469,65 @@ test('a tab without a vote restarts if its adopted voter is needed together with
   expect([last.adopted.has(1), last.restarts]).toEqual([true, 0])
   await link(last, second)
   await time.until(() => last.restarts > 0)
+})
+
+/**
+ * Tab 1 has the only vote. It names tab 2 its heir, and after that tab's death tab 3. Then 1 and 3
+ * die too. Tab 2 reopens first, so it is the first to adopt the voter, which needs tab 3.
+ */
+async function heirReplacedUnseen() {
+  const time = new VirtualTime()
+  const tabs = [1, 2, 3].map((id) => new Tab(time, id, { voters: 1, browser: 'the browser' })) as [Tab, Tab, Tab]
+  const [first, second, third] = tabs
+  await link(first, second)
+  await time.advance(3000)
+  die(second)
+  await link(first, third)
+  await time.advance(3000)
+  // The voter ends before its links do, or it would revert the change that names its heir.
+  await during(time, first.replica.abandon())
+  die(...tabs)
+  await time.advance(100)
+  expect(tabs.map(({ replica }) => configOf(replica.peer.history)?.voters)).toEqual([[3], [2], [3]])
+  const disks = tabs.map(({ disk }) => disk)
+  const held = new Set([2, 3])
+  const former = new LastTab(time, 2, disks, held)
+  await time.advance(500)
+  return { time, disks, held, former, third }
+}
+
+test('a tab with an old log releases the voter immediately to the linked tab whose vote it needs', async () => {
+  const { time, disks, held, former } = await heirReplacedUnseen()
+  const heir = new LastTab(time, 3, disks, held)
+  await link(former, heir)
+  await time.until(() => former.countOf('1 taken') === 1)
+  await time.advance(1000)
+  expect([former.countOf('1 released'), heir.countOf('1 taken')]).toEqual([1, 1])
+  await time.advance(500)
+  expect(await serving([former, heir])).toEqual([true, true])
+})
+
+test.each([
+  ['before the first adoption', 0],
+  ['after the voter was released for it', 1600],
+])('a linked tab that dies %s is adopted with the voter', async (_, lifetime) => {
+  const { time, held, former, third } = await heirReplacedUnseen()
+  const silent = { linkOpened: () => undefined } as unknown as Tab['replica']
+  await link(former, { ...third, replica: silent })
+  await time.advance(lifetime)
+  expect(former.countOf('1 released')).toBe(lifetime === 0 ? 0 : 1)
+  held.delete(3)
+  await time.advance(TIMES.adoptAfter + 500)
+  expect(await serving([former])).toEqual([true])
+})
+
+test('an observer keeps adopted voters that are a quorum, although the third voter is linked', async () => {
+  const { time, disks } = await withObservers(1)
+  const observer = new LastTab(time, 4, disks, new Set([3]))
+  const silent = { linkOpened: () => undefined } as unknown as Tab['replica']
+  const third = { id: 3 as ReplicaId, disk: disks[2] as Tab['disk'], links: [], browser: observer.browser }
+  await link(observer, { ...third, replica: silent })
+  await time.until(() => observer.adopted.size === 2)
+  await time.advance(900)
+  expect([observer.countOf('1 released'), await serving([observer])]).toEqual([0, [true]])
 })
