@@ -110,6 +110,8 @@ const UNUSED_PARTS = [
   /^\tmatch\(\w+, \w+\) \{\n\t\tif \(!\w+\.starYear[\s\S]*?^\t\}$/m,
   /^\t\tif \(this\.mode !== "auto"\) \{$[\s\S]*?^\t\t\}$/m,
   /^\tstatic DAY_NAMES_QUARTZ = \{$[\s\S]*?^\t\};$/m,
+  // Croner's check of the field names that it passes to itself.
+  /^\t\tif \(.*"CronPattern: Invalid part specified: ".*$/m,
   // The details of Zab's marks, which only the tests print.
   /(?<=\bmark\(orders, "[\w-]+"), .*(?=\);$)/gm,
 ]
