@@ -147,8 +147,10 @@ export class Adoption {
   /** What `newerVoters` has found in this wait, and which logs had owners then. */
   #surveyed: { readonly owned: string; readonly voters: readonly ReplicaId[] } | null = null
   #adoptedAt = 0
-  /** This page adopts nothing until this time, so that other pages can. */
+  /** This page adopts nothing until this time, as long as it is linked to one of `#successors`. */
   #pausedUntil = 0
+  /** The pages for which this one has last released its adopted replicas. */
+  #successors: readonly ReplicaId[] = []
   #nextLinkId = FIRST_LINK_ID
   /** Held while this tab runs adopted replicas (see `acquireRight`). */
   #right: { release(): void } | null = null
@@ -181,7 +183,8 @@ export class Adoption {
     if (this.#busy || this.#closed || this.#state === null) return
     this.#busy = true
     try {
-      if (this.#unservedSince !== null && now >= this.#pausedUntil) {
+      const isPaused = now < this.#pausedUntil && this.#successors.some((id) => this.#parts.main.peer.links.has(id))
+      if (this.#unservedSince !== null && !isPaused) {
         const unserved = now - this.#unservedSince
         const hasWaited = unserved >= this.#waitingTime()
         if (hasWaited || (unserved >= TIMES.adoptAloneAfter && (await this.#areOthersDead())))
@@ -433,36 +436,36 @@ export class Adoption {
   }
 
   /**
-   * Releases the adopted replicas if they cannot lead to a quorum here, or have not for a long time,
-   * but only if another page of this browser can adopt them. A page that is linked only to other
-   * devices restarts instead, to open the best log as its own replica, which they can reach.
+   * Releases the adopted replicas for other pages of this browser: immediately if one of those is
+   * better placed, and otherwise when they have not led to a quorum for a long time. A page that is
+   * linked only to other devices restarts instead, to open the best log as its own replica, which
+   * they can reach.
    */
   async #giveBack(now: number): Promise<void> {
     const { hello, main } = this.#parts
     const waitingTime = UNSERVED_MS + (hello.replica % 8) * 1000
     if (this.#adopted.size === 0 || this.#unservedSince === null) return
+    const hasWaited = now - Math.max(this.#adoptedAt, this.#unservedSince) >= waitingTime
     const pages = [...main.peer.links].filter(([, { about }]) => about.adopted !== true)
     const siblings = pages.filter(([, { about }]) => about.browser === hello.browser).map(([id]) => id)
-    if (this.#needsVoteOf(siblings)) return this.#releaseAll(TIMES.adoptAfter)
-    if (now - Math.max(this.#adoptedAt, this.#unservedSince) < waitingTime) return
-    if (siblings.length > 0) return this.#releaseAll(waitingTime)
-    if (pages.length > 0 && this.#hasBetterLog()) this.#parts.restart()
-  }
-
-  /** Closes the adopted replicas, and adopts none for `pause` milliseconds. */
-  async #releaseAll(pause: number): Promise<void> {
-    this.#pausedUntil = this.#parts.now() + pause
+    const successors = hasWaited ? siblings : siblings.filter((id) => this.#isBetterPlaced(id))
+    if (successors.length === 0) {
+      if (hasWaited && pages.length > 0 && this.#hasBetterLog()) this.#parts.restart()
+      return
+    }
+    this.#pausedUntil = this.#parts.now() + waitingTime
+    this.#successors = successors
     for (const { replica } of [...this.#adopted.values()]) await replica.close()
   }
 
   /**
-   * True if the adopted replicas are no quorum, and one of these pages has a vote while this page
-   * has none. Then only that page can use them. This page's log may have been too old to show that.
+   * True if the adopted replicas are no quorum, and that page can add its vote to them, while this
+   * page has none. This page's own log may have been too old to show that before it adopted them.
    */
-  #needsVoteOf(siblings: readonly ReplicaId[]): boolean {
+  #isBetterPlaced(page: ReplicaId): boolean {
     const config = quorumConfig(newestOf(this.#peers()))
     if (config === null || isVoter(config, this.#parts.hello.replica)) return false
-    return siblings.some((id) => isVoter(config, id)) && !hasQuorum(config, (id) => this.#adopted.has(id))
+    return isVoter(config, page) && !hasQuorum(config, (id) => this.#adopted.has(id))
   }
 
   /** The cores of the page's own replica and of the adopted ones. */

@@ -7,6 +7,8 @@ import { link, linkAll, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 
 const SHOW_OR_CLOSE: unknown = expect.stringContaining('show that tab, or close it')
+/** A replica that accepts links, and never sends anything. */
+const SILENT = { linkOpened: () => undefined } as unknown as Tab['replica']
 
 /**
  * Five voters die. The tab that is opened again can adopt only replica 2; the others are frozen.
@@ -376,12 +378,11 @@ test('a dead tab is adopted although a link to it has opened after its death', a
   const { time, disks } = await threeDead()
   const last = new LastTab(time, 3, disks)
   last.frozen.add(1)
-  const silent = { linkOpened: () => undefined } as unknown as Tab['replica']
   await link(last, {
     id: 2 as ReplicaId,
     disk: disks[1] as Tab['disk'],
     links: [],
-    replica: silent,
+    replica: SILENT,
     browser: last.browser,
   })
   await during(time, last.client().create('/after'))
@@ -507,26 +508,46 @@ test('a tab with an old log releases the voter immediately to the linked tab who
   expect(await serving([former, heir])).toEqual([true, true])
 })
 
-test.each([
-  ['before the first adoption', 0],
-  ['after the voter was released for it', 1600],
-])('a linked tab that dies %s is adopted with the voter', async (_, lifetime) => {
+test('a dead heir is adopted with the voter, although its link is still open', async () => {
   const { time, held, former, third } = await heirReplacedUnseen()
-  const silent = { linkOpened: () => undefined } as unknown as Tab['replica']
-  await link(former, { ...third, replica: silent })
-  await time.advance(lifetime)
-  expect(former.countOf('1 released')).toBe(lifetime === 0 ? 0 : 1)
+  await link(former, { ...third, replica: SILENT })
   held.delete(3)
-  await time.advance(TIMES.adoptAfter + 500)
+  await time.advance(TIMES.adoptAfter)
+  expect([former.countOf('1 released'), await serving([former])]).toEqual([0, [true]])
+})
+
+test('a tab leaves the voter to a stopped heir without rereading its log, and adopts both when the heir dies', async () => {
+  const { time, held, former, third } = await heirReplacedUnseen()
+  await link(former, { ...third, replica: SILENT })
+  await time.advance(8000)
+  expect([former.countOf('1 taken'), former.countOf('1 released')]).toEqual([1, 1])
+  held.delete(3)
+  former.replica.peerGone(third.id, 'died')
+  await time.advance(1500)
   expect(await serving([former])).toEqual([true])
 })
+
+test.each([0, 250, 500, 750])(
+  'observers that read a log slowly do not starve a voter that opens %i ms out of step',
+  async (phase) => {
+    const { time, disks } = await withObservers(2)
+    const held = new Set([1, 3])
+    const observers = [4, 5].map((id) => new LastTab(time, id, disks, held)) as [LastTab, LastTab]
+    for (const one of observers) one.readingTime = 2200
+    await link(...observers)
+    await time.advance(5000 + phase)
+    const voter = new LastTab(time, 1, disks, held)
+    for (const one of observers) await link(one, voter)
+    await time.advance(10_000)
+    expect(await serving([voter])).toEqual([true])
+  },
+)
 
 test('an observer keeps adopted voters that are a quorum, although the third voter is linked', async () => {
   const { time, disks } = await withObservers(1)
   const observer = new LastTab(time, 4, disks, new Set([3]))
-  const silent = { linkOpened: () => undefined } as unknown as Tab['replica']
   const third = { id: 3 as ReplicaId, disk: disks[2] as Tab['disk'], links: [], browser: observer.browser }
-  await link(observer, { ...third, replica: silent })
+  await link(observer, { ...third, replica: SILENT })
   await time.until(() => observer.adopted.size === 2)
   await time.advance(900)
   expect([observer.countOf('1 released'), await serving([observer])]).toEqual([0, [true]])

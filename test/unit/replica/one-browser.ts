@@ -5,6 +5,7 @@ import type { Client } from '../../../src/client/client.ts'
 import { votersOfEntry } from '../../../src/replica/bootstrap.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { type AdoptedLog, Adoption } from '../../../src/replica/service/adoption.ts'
+import { after } from '../../../src/replica/service/worker-platform.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import { claimLock, offerPrefix } from '../../../src/storage/names.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
@@ -51,6 +52,8 @@ export class LastTab {
   reportsState = true
   /** Claims wait for this promise. */
   delay: Promise<void> = Promise.resolve()
+  /** How long a claim then takes to read the log, in milliseconds. */
+  readingTime = 0
   /** The adopted replica that has the task dispatcher. */
   dispatching: Replica | null = null
   readonly notices: string[] = []
@@ -122,6 +125,7 @@ export class LastTab {
         // a while.
         held.add(orphan)
         await this.delay
+        if (this.readingTime > 0) await new Promise<void>((resolve) => after(platform, this.readingTime, resolve))
         const why = this.unreadable.get(orphan)
         if (why !== undefined) {
           held.delete(orphan)
@@ -139,11 +143,11 @@ export class LastTab {
         return { log, recovered: log.recover(), release }
       },
       storedReplicas: async () => disks.map(({ replica }) => replica).filter((one) => !this.elsewhere.has(one)),
-      newerVoters: async (after) => {
+      newerVoters: async (known) => {
         this.surveys += 1
         const free = disks.filter(({ replica }) => ![this.frozen, held, this.elsewhere].some((set) => set.has(replica)))
         const configs = free.flatMap(({ entries }) =>
-          entries.filter(({ kind, zxid }) => kind === 'config' && zxid > after),
+          entries.filter(({ kind, zxid }) => kind === 'config' && zxid > known),
         )
         const [newest] = configs.sort((a, b) => b.zxid - a.zxid)
         return newest === undefined ? [] : votersOfEntry(newest)
