@@ -66,10 +66,7 @@ export function onWoke(peer: Peer, now: number, gap: number, orders: Order[]): v
   }
   // The witness shares the thread of its leader, and its server confirms each of its answers. If it
   // stepped down, every long turn of the leader would cost an election.
-  if (role.kind === 'following' && peer.options.witness === true) {
-    role.heardAt = peer.now
-    return
-  }
+  if (role.kind === 'following' && peer.options.witness === true) return
   mark(orders, 'resume-gap-stepdown', `${Math.round(gap)} ms`)
   stepDown(peer, 'this replica slept', orders)
 }
@@ -160,6 +157,8 @@ function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
     }
     return
   }
+  // The witness runs in its leader's worker and cannot lead, so it never suspects that leader.
+  if (peer.options.witness === true) role.heardAt = peer.now
   // `takeOver` ends this role if the leader has given this replica the only vote and fallen silent.
   if (takeOver(peer, role, orders)) return
   const silent = peer.now - role.heardAt
@@ -180,6 +179,7 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
     if (peer.now - role.since > timing.establish * peer.patience) giveUpWaiting(peer, 'not established in time', orders)
     return
   }
+  const sincePing = peer.now - role.pingedAt
   if (isHeartbeatDue(peer, role.pingedAt)) pingAll(peer, role, orders)
   if (role.late !== null) return lateOnTick(peer, role, role.late.since, orders)
   // These steps run once per heartbeat interval. They cannot use `pingedAt` as their timer, because
@@ -193,8 +193,8 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
     yieldToRival(peer, role, orders)
     if (peer.role !== role) return
   }
-  leaderCheckQuorum(peer, role, orders)
-  if (peer.role !== role) return
+  leaderCheckQuorum(peer, role, orders, sincePing)
+  if (peer.role !== role || role.late !== null) return
   relaxPatience(peer, role)
   // If the replicas' tree hashes differ, decide whose tree is wrong. Then continue a pending
   // handover to another leader, or else let the autopilot add and remove voters.
@@ -224,8 +224,11 @@ function dropSilentLearners(peer: Peer, role: Leading, orders: Order[]): void {
 /**
  * A leader that does not hear a quorum steps down. While the configuration is joint, that is a
  * majority of the old and of the new voters (ZOOKEEPER-1699).
+ *
+ * An idle witness answers only every other ping, so a long turn of the leader can exhaust the
+ * timeout. If the leader had sent no ping for half of it (`sincePing`), it becomes late instead.
  */
-export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): void {
+export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[], sincePing = 0): void {
   const config = quorumConfig(peer)
   if (role.phase !== 'broadcast' || config === null) return
   const heardAt = (id: ReplicaId): number =>
@@ -236,6 +239,8 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
   const linked = (id: ReplicaId): boolean => id === peer.options.id || countingLearner(role, id) !== undefined
   if (!hasQuorum(config, linked)) stepDown(peer, 'no quorum in reach', orders)
   else if (votesAtServer(config) && mayBeRetransmitting(peer, role, silent)) adaptPatience(peer, role, silent)
+  else if (votesAtServer(config) && 2 * sincePing > peer.options.timing.silence)
+    onWoke(peer, peer.now, sincePing, orders)
   else giveUpWaiting(peer, 'no quorum in reach', orders)
 }
 

@@ -1,4 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { TAKE_OVER_AFTER_MS } from '../../../src/base/closing-timeouts.ts'
+import { TIMES } from '../../../src/base/limits.ts'
 import { isWitness } from '../../../src/base/witness-id.ts'
 import type { Zxid } from '../../../src/base/zxid.ts'
 import { configOfWitness, readEnd, readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
@@ -6,6 +8,7 @@ import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.t
 import { Server } from '../../../src/sessions/server.ts'
 import { configOf } from '../../../src/zab/history.ts'
 import { type Config, decodeConfig } from '../../../src/zab/membership.ts'
+import type { Leading } from '../../../src/zab/peer.ts'
 import { witnessOf } from '../../../src/zab/witness.ts'
 import { MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { LogServer, WitnessPage } from './log-server.ts'
@@ -130,14 +133,14 @@ test('the witness gets the only vote, and its leader keeps leading without a vot
 })
 
 /** A leader whose witness has the only vote, and whose worker has just been busy for long. */
-async function afterLongTurn() {
+async function afterLongTurn(length = 3000, phase = 0) {
   const scene = await begun()
   const { time, tab, page } = scene
   page.latency = 100
   expect(page.run()).toBe(true)
-  await time.advance(4000)
+  await time.advance(4000 + phase)
   expect(witnessOf(configOf(tab.replica.peer.history))).not.toBeNull()
-  time.block(3000)
+  time.block(length)
   return scene
 }
 
@@ -149,6 +152,36 @@ test('a leader keeps its witness when their worker is busy for long, as while it
   expect(tab.replica.peer.role).toBe(role)
   expect(page.witness.peer?.role).toBe(following)
   await during(time, tab.client().create('/after'))
+})
+
+/** The phases within the 500 ms between two answers of an idle witness. */
+const PHASES = Array.from({ length: 10 }, (_, i) => 50 * i)
+
+test.each(PHASES)('a leader keeps its witness after a turn that is too short for a gap, at %i ms', async (phase) => {
+  const { time, tab } = await afterLongTurn(TIMES.clockGap - 10, 3000 + phase)
+  const { role } = tab.replica.peer
+  await time.advance(3000)
+  expect(tab.replica.peer.role).toBe(role)
+})
+
+test.each(PHASES)('a witness with the only vote does not take over from a busy leader, at %i ms', async (phase) => {
+  const { time, page } = await afterLongTurn(2 * TAKE_OVER_AFTER_MS, 3000 + phase)
+  const following = page.witness.peer?.role
+  await time.advance(1000)
+  expect([following?.kind, page.witness.peer?.role === following]).toEqual(['following', true])
+})
+
+test('a leader whose turns are all long still steps down if its server is silent', async () => {
+  const { time, tab, keeper } = await afterLongTurn(0)
+  keeper.silent = true
+  const role = tab.replica.peer.role as Leading
+  const states: string[] = []
+  for (let turn = 0; turn < 4; turn++) {
+    time.block(1000)
+    await time.advance(1)
+    states.push(tab.replica.peer.role !== role ? 'ended' : role.late === null ? 'serving' : 'late')
+  }
+  expect(states).toEqual(['serving', 'late', 'late', 'ended'])
 })
 
 test('that leader serves nothing more if another page has taken the witness meanwhile', async () => {
