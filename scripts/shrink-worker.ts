@@ -110,8 +110,11 @@ const UNUSED_PARTS = [
   /^\tmatch\(\w+, \w+\) \{\n\t\tif \(!\w+\.starYear[\s\S]*?^\t\}$/m,
   /^\t\tif \(this\.mode !== "auto"\) \{$[\s\S]*?^\t\t\}$/m,
   /^\tstatic DAY_NAMES_QUARTZ = \{$[\s\S]*?^\t\};$/m,
-  // Croner's check of the field names that it passes to itself.
+  // Croner's checks of arguments whose types are fixed, and its dates with a numeric zone.
   /^\t\tif \(.*"CronPattern: Invalid part specified: ".*$/m,
+  /^\t\tif \(.*"CronPattern: Pattern has to be of type string.".*$/m,
+  /^\t\telse throw .*"CronDate: Invalid type \(".*$/m,
+  /(?<=^\tfromString\(\w+\) \{\n)\t\tif \(typeof this\.tz == "number"\) \{$[\s\S]*?^\t\t\} else /m,
   // The details of Zab's marks, which only the tests print.
   /(?<=\bmark\(orders, "[\w-]+"), .*(?=\);$)/gm,
 ]
