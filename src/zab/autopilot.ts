@@ -21,7 +21,7 @@ import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import { isWitness } from '../base/witness-id.ts'
 import { entryBatches } from './batches.ts'
-import { proposeRecord } from './broadcast.ts'
+import { dropLaggingObserver, proposeRecord } from './broadcast.ts'
 import type { Order } from './facts.ts'
 import {
   heir,
@@ -374,7 +374,7 @@ export function becomeCandidate(peer: Peer, role: Leading, learner: Learner, ord
   const { history } = peer
   const { nonce } = learner
   // The entries that it lacks may have been evicted from memory while it was synchronizing.
-  if (learner.informedUpTo < history.base) return void role.learners.delete(learner.id)
+  if (learner.informedUpTo < history.base) return dropLaggingObserver(role, learner, orders)
   mark(orders, 'candidate')
   for (const entries of entryBatches(entriesBetween(history, learner.informedUpTo, peer.committed)))
     sendToLearner(learner, { kind: 'inform', nonce, entries }, orders)

@@ -352,13 +352,16 @@ function sendCommitted(peer: Peer, role: Leading, learner: Learner, orders: Orde
   if (learner.mode === 'follower') {
     sendToLearner(learner, { kind: 'commit', nonce, zxid: peer.committed }, orders)
   } else {
-    if (learner.informedUpTo < peer.history.base) {
-      role.learners.delete(learner.id)
-      mark(orders, 'observer-fell-behind')
-      return refuse(learner, 'fell behind', orders)
-    }
+    if (learner.informedUpTo < peer.history.base) return dropLaggingObserver(role, learner, orders)
     for (const entries of entryBatches(entriesBetween(peer.history, learner.informedUpTo, peer.committed)))
       sendToLearner(learner, { kind: 'inform', nonce, entries }, orders)
   }
   learner.informedUpTo = peer.committed
+}
+
+/** Refuses an observer whose missing entries were evicted, so that it synchronizes again. */
+export function dropLaggingObserver(role: Leading, learner: Learner, orders: Order[]): void {
+  role.learners.delete(learner.id)
+  mark(orders, 'observer-fell-behind')
+  refuse(learner, 'fell behind', orders)
 }

@@ -193,8 +193,11 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
     yieldToRival(peer, role, orders)
     if (peer.role !== role) return
   }
-  leaderCheckQuorum(peer, role, orders, sincePing)
-  if (peer.role !== role || role.late !== null) return
+  // An idle witness answers only every other ping, so a stall that is too short to count as a gap
+  // could still exhaust the timeout. It is therefore treated as a gap.
+  if (2 * sincePing > timing.silence && votesAtServer(quorumConfig(peer))) onWoke(peer, peer.now, sincePing, orders)
+  else leaderCheckQuorum(peer, role, orders)
+  if (peer.role !== role) return
   relaxPatience(peer, role)
   // If the replicas' tree hashes differ, decide whose tree is wrong. Then continue a pending
   // handover to another leader, or else let the autopilot add and remove voters.
@@ -224,11 +227,8 @@ function dropSilentLearners(peer: Peer, role: Leading, orders: Order[]): void {
 /**
  * A leader that does not hear a quorum steps down. While the configuration is joint, that is a
  * majority of the old and of the new voters (ZOOKEEPER-1699).
- *
- * An idle witness answers only every other ping, so a long turn of the leader can exhaust the
- * timeout. If the leader had sent no ping for half of it (`sincePing`), it becomes late instead.
  */
-export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[], sincePing = 0): void {
+export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): void {
   const config = quorumConfig(peer)
   if (role.phase !== 'broadcast' || config === null) return
   const heardAt = (id: ReplicaId): number =>
@@ -239,8 +239,6 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[], si
   const linked = (id: ReplicaId): boolean => id === peer.options.id || countingLearner(role, id) !== undefined
   if (!hasQuorum(config, linked)) stepDown(peer, 'no quorum in reach', orders)
   else if (votesAtServer(config) && mayBeRetransmitting(peer, role, silent)) adaptPatience(peer, role, silent)
-  else if (votesAtServer(config) && 2 * sincePing > peer.options.timing.silence)
-    onWoke(peer, peer.now, sincePing, orders)
   else giveUpWaiting(peer, 'no quorum in reach', orders)
 }
 

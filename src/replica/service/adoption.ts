@@ -88,10 +88,10 @@ const FIRST_LINK_ID = 2 ** 40
 const UNNEEDED_MS = 1000
 /**
  * If a page still cannot serve requests this many milliseconds after adopting, it releases its
- * adopted replicas, and adopts none for the same time. The reason is that adopted replicas have
- * links only within this worker: their votes may be useless here, but complete a quorum in another
- * page of this browser. Up to 7 s are added to both times, depending on the replica's id, so that
- * the pages take turns.
+ * adopted replicas. The reason is that adopted replicas have links only within this worker: their
+ * votes may be useless here, but complete a quorum in another page of this browser. After any
+ * release, it adopts none for at most the same time. Up to 7 s are added to both times, depending
+ * on the replica's id, so that the pages take turns.
  */
 const UNSERVED_MS = 10_000
 /**

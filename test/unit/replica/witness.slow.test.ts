@@ -6,6 +6,8 @@ import type { Zxid } from '../../../src/base/zxid.ts'
 import { configOfWitness, readEnd, readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
 import { Server } from '../../../src/sessions/server.ts'
+import { becomeCandidate } from '../../../src/zab/autopilot.ts'
+import type { Order } from '../../../src/zab/facts.ts'
 import { configOf } from '../../../src/zab/history.ts'
 import { type Config, decodeConfig } from '../../../src/zab/membership.ts'
 import type { Leading } from '../../../src/zab/peer.ts'
@@ -164,6 +166,35 @@ test.each(PHASES)('a leader keeps its witness after a turn that is too short for
   expect(tab.replica.peer.role).toBe(role)
 })
 
+test.each(PHASES)('a leader that serves reads keeps its witness after a stall, at %i ms', async (phase) => {
+  const { time, tab } = await afterLongTurn(0, 3000)
+  const client = tab.client()
+  const { role } = tab.replica.peer
+  const readFor = async (ms: number): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += 25) {
+      client.exists('/').catch(() => undefined)
+      await time.advance(25)
+    }
+  }
+  await time.advance(1500)
+  await readFor(500 + phase)
+  time.block(TIMES.clockGap - 100)
+  await readFor(700)
+  expect(tab.replica.peer.role).toBe(role)
+})
+
+test('a witness whose entries were evicted is refused, because it would never time out', async () => {
+  const { time, tab, page } = await begun()
+  page.run()
+  const { peer } = tab.replica
+  const role = peer.role as Leading
+  while ([...role.learners.values()][0]?.stage !== 'active') await time.advance(1)
+  for (const learner of role.learners.values()) learner.informedUpTo = (peer.history.base - 1) as Zxid
+  const orders: Order[] = []
+  for (const learner of [...role.learners.values()]) becomeCandidate(peer, role, learner, orders)
+  expect(orders).toContainEqual(expect.objectContaining({ message: expect.objectContaining({ kind: 'refuse' }) }))
+})
+
 test.each(PHASES)('a witness with the only vote does not take over from a busy leader, at %i ms', async (phase) => {
   const { time, page } = await afterLongTurn(2 * TAKE_OVER_AFTER_MS, 3000 + phase)
   const following = page.witness.peer?.role
@@ -176,12 +207,12 @@ test('a leader whose turns are all long still steps down if its server is silent
   keeper.silent = true
   const role = tab.replica.peer.role as Leading
   const states: string[] = []
-  for (let turn = 0; turn < 4; turn++) {
+  for (let turn = 0; turn < 3; turn++) {
     time.block(1000)
     await time.advance(1)
     states.push(tab.replica.peer.role !== role ? 'ended' : role.late === null ? 'serving' : 'late')
   }
-  expect(states).toEqual(['serving', 'late', 'late', 'ended'])
+  expect(states).toEqual(['late', 'late', 'ended'])
 })
 
 test('that leader serves nothing more if another page has taken the witness meanwhile', async () => {
