@@ -5,6 +5,7 @@ import { sizeOf } from './blocks.ts'
 import { Compactor, type UploadSlot } from './compactor.ts'
 import { type LogActivity, NotKept } from './log-channel.ts'
 import type { LogReplicatorParts, RecordedReplica } from './replicator.ts'
+import { RestartTurn } from './restart-turn.ts'
 import { SealedLog, type SealedLogParts } from './sealed-log.ts'
 import { voterOf, voteWith } from './server-vote.ts'
 
@@ -31,15 +32,20 @@ export interface Environment {
   wait(ms: number): Promise<undefined>
   /** The minimum number of bytes that a compaction must free (see CompactorParts). */
   readonly gainBytes?: number
+  /** Without this, a page restarts from the server log regardless of the other pages. */
+  readonly turn?: RestartTurn
 }
+
+const sleep = (ms: number): Promise<undefined> =>
+  new Promise((resolve) => {
+    // In Node, this timer must not keep the process alive after its replica has closed.
+    Object(setTimeout(resolve, ms)).unref?.()
+  })
 
 const ENVIRONMENT: Environment = {
   now: () => performance.now(),
-  wait: (ms) =>
-    new Promise((resolve) => {
-      // In Node, this timer must not keep the process alive after its replica has closed.
-      Object(setTimeout(resolve, ms)).unref?.()
-    }),
+  wait: sleep,
+  turn: new RestartTurn({ locks: globalThis.navigator?.locks, page: globalThis, wall: () => Date.now(), wait: sleep }),
 }
 
 export interface WriteTerms {
@@ -166,23 +172,34 @@ export async function writeLog(
 /**
  * For a replica without a leader: catches up from the server log if the replica is behind it.
  * Otherwise it uses the server's vote, if the log belongs to a witness. If another page is running
- * the witness, that page leads, and this replica is left unchanged. Rejects with NotKept.
+ * the witness, that page leads, and this replica is left unchanged. The same is true if another
+ * page of this browser is restarting in order to run it. Rejects with NotKept.
  */
 export async function readLog(
   log: SealedLog,
   replica: RecordedReplica,
   { needed, mayTake, slot }: ReadTerms,
-  { now, gainBytes }: Environment = ENVIRONMENT,
+  { now, gainBytes, turn }: Environment = ENVIRONMENT,
 ): Promise<void> {
   const { vote } = replica
+  const scope = `${needed}:${vote?.browser}`
   try {
     if (log.status.others) vote?.expectOthers()
     const end = await log.wholeEnd()
     const voter = end === null ? undefined : voterOf(end)
     if (voter === undefined && needed === null && !mayTake) return
     // `hold` takes the write lease, and rejects if another page has it.
-    if (voter !== undefined && needed !== null) await log.hold()
-    if (end !== null && (await replica.lacksRecords(end))) await takeLog(log, replica)
+    const takesLease = voter !== undefined && needed !== null
+    if (takesLease) await log.hold()
+    const isBehind = end !== null && (await replica.lacksRecords(end))
+    if (!isBehind) turn?.end(scope)
+    else if (takesLease && turn !== undefined && !(await turn.take(scope))) {
+      // The restarting page will need the lease.
+      log.close()
+      await turn.untilFree(scope)
+      throw new NotKept('held')
+    }
+    if (isBehind) await takeLog(log, replica)
     // The ensemble needs a witness that this log does not belong to. So the server was wiped, or
     // restored from a backup made before it got the vote.
     else if (needed !== null && voter !== needed) vote?.lost()
