@@ -87,7 +87,9 @@ export function resume(peer: Peer, role: Leading, orders: Order[]): void {
 function lateOnTick(peer: Peer, role: Leading, since: number, orders: Order[]): void {
   for (const { rival } of peer.links.values())
     if (rival !== null && rival.epoch > role.epoch) return stepDown(peer, 'another replica leads by now', orders)
-  if (peer.now - since > silenceLimit(peer)) stepDown(peer, 'no quorum in reach', orders)
+  const silent = peer.now - since
+  if (silent > silenceLimit(peer) && !mayBeRetransmitting(peer, role, silent))
+    stepDown(peer, 'no quorum in reach', orders)
 }
 
 /**
@@ -238,7 +240,7 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
   // Silence may mean slow links, so it lengthens the timeouts. Closed links do not.
   const linked = (id: ReplicaId): boolean => id === peer.options.id || countingLearner(role, id) !== undefined
   if (!hasQuorum(config, linked)) stepDown(peer, 'no quorum in reach', orders)
-  else if (votesAtServer(config) && mayBeRetransmitting(peer, role, silent)) adaptPatience(peer, role, silent)
+  else if (mayBeRetransmitting(peer, role, silent)) adaptPatience(peer, role, silent)
   else giveUpWaiting(peer, 'no quorum in reach', orders)
 }
 
@@ -250,6 +252,7 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
  */
 function mayBeRetransmitting(peer: Peer, role: Leading, silent: number): boolean {
   const { timing, browser } = peer.options
+  if (!votesAtServer(quorumConfig(peer))) return false
   if (silent > timing.silence * SILENCE_PATIENCE_MAX) return false
   return [...role.learners.values()].some(
     ({ id, heardAt }) => peer.now - heardAt <= silenceLimit(peer) && peer.links.get(id)?.about.browser !== browser,

@@ -40,8 +40,8 @@ export const LATE_LEADER_MUTANTS: readonly Mutant[] = [
     'late-leader-waits-for-ever',
     'a leader that was late never gives up, although no quorum answers',
     'liveness',
-    'if (peer.now - since > silenceLimit(peer)) stepDown',
-    'if (peer.now - since > 1e9) stepDown',
+    'const silent = peer.now - since',
+    'const silent = 0 * since',
     'busy-leader',
   ),
   inCore(

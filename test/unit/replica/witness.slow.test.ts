@@ -202,6 +202,19 @@ test.each(PHASES)('a witness with the only vote does not take over from a busy l
   expect([following?.kind, page.witness.peer?.role === following]).toEqual(['following', true])
 })
 
+test('a leader that hears another browser still waits for retransmissions after a stall', async () => {
+  const { time, tab, page } = await afterLongTurn(0)
+  await link(tab, new Tab(time, 2))
+  await time.advance(3000)
+  const { role } = tab.replica.peer
+  time.block(800)
+  page.late = true
+  await time.advance(3000)
+  page.arrive()
+  await during(time, tab.client().create('/after'))
+  expect(tab.replica.peer.role).toBe(role)
+})
+
 test('a leader whose turns are all long still steps down if its server is silent', async () => {
   const { time, tab, keeper } = await afterLongTurn(0)
   keeper.silent = true
