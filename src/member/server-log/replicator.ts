@@ -88,9 +88,10 @@ const STABLE_MS = 60_000
 /**
  * Fixed pauses after outcomes that an immediate retry would only repeat, sometimes expensively.
  * `too large` means that a snapshot was not sent for lack of space, and `sent in vain` that it was
- * sent and refused.
+ * sent and refused. `deferred` means that the page has already waited, for another tab's restart.
  */
 const OBSTACLE_PAUSES: ReadonlyMap<string, number> = new Map([
+  ['deferred', 0],
   ['too large', 15_000],
   ['damaged', 15_000],
   ['sent in vain', 3_600_000],
@@ -264,7 +265,7 @@ export class LogReplicator {
     const outcomes = all.map(({ outcome }) => outcome)
     if (outcomes.includes('held')) return { name: 'held' }
     const isFirst = outcomes.includes(null) || (all.length === 0 && greeting)
-    if (isFirst || outcomes.includes('moved') || outcomes.includes('taken')) return { name: 'connecting' }
+    if (isFirst || ['moved', 'taken', 'deferred'].some((one) => outcomes.includes(one))) return { name: 'connecting' }
     return { name: outcomes.includes('done') || outcomes.includes('lost') ? 'done' : 'unreachable' }
   }
 

@@ -37,13 +37,12 @@ export class RestartTurn {
   }
 
   /**
-   * Takes the turn among the pages with the same `scope`. Returns false if another page has it. The
-   * caller must hold the server log's lease, so that no two pages do this concurrently.
+   * Takes the turn among the pages with the same `scope`. The caller must have held the server log's
+   * lease since it checked `isTakenElsewhere`, so that no two pages do this concurrently.
    */
-  async take(scope: string): Promise<boolean> {
+  async take(scope: string): Promise<void> {
     const { locks, page, wall, wait } = this.#parts
-    if (locks === undefined) return true
-    if (await this.#isTakenElsewhere(scope)) return false
+    if (!locks) return
     this.end(scope)
     const name = `${prefixOf(scope)}${wall()}`
     const over = new AbortController()
@@ -62,7 +61,6 @@ export class RestartTurn {
       // If the browser refuses the lock, the page restarts without it.
       locks.request(name, { mode: 'shared' }, hold).catch(swallow()).finally(granted)
     })
-    return true
   }
 
   /** Ends this page's turn, if it has one. */
@@ -72,11 +70,11 @@ export class RestartTurn {
 
   /** Resolves once no other page has the turn, and after `TURN_MS` at the latest. */
   async untilFree(scope: string): Promise<void> {
-    for (let waited = 0; waited < TURN_MS && (await this.#isTakenElsewhere(scope)); waited += POLL_MS)
+    for (let waited = 0; waited < TURN_MS && (await this.isTakenElsewhere(scope)); waited += POLL_MS)
       await this.#parts.wait(POLL_MS)
   }
 
-  async #isTakenElsewhere(scope: string): Promise<boolean> {
+  async isTakenElsewhere(scope: string): Promise<boolean> {
     const { locks, wall } = this.#parts
     const prefix = prefixOf(scope)
     const { held = [] } = (await locks?.query().catch(swallow())) ?? {}

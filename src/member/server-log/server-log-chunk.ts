@@ -65,6 +65,8 @@ export interface ReadTerms {
   readonly slot: UploadSlot
 }
 
+type CatchingUp = Pick<RecordedReplica, 'findKnownRecord' | 'takeRecords'>
+
 /** Opens the log at the signaling server `url`. Aborting `over` closes it. Rejects with NotKept. */
 export async function openLog(
   { servers, key, ensemble, replica, now }: LogReplicatorParts,
@@ -189,17 +191,16 @@ export async function readLog(
     const voter = end === null ? undefined : voterOf(end)
     if (voter === undefined && needed === null && !mayTake) return
     // `hold` takes the write lease, and rejects if another page has it.
-    const takesLease = voter !== undefined && needed !== null
-    if (takesLease) await log.hold()
+    if (voter !== undefined && needed !== null) await log.hold()
     const isBehind = end !== null && (await replica.lacksRecords(end))
     if (!isBehind) turn?.end(scope)
-    else if (takesLease && turn !== undefined && !(await turn.take(scope))) {
+    else if (await turn?.isTakenElsewhere(scope)) {
       // The restarting page will need the lease.
       log.close()
-      await turn.untilFree(scope)
-      throw new NotKept('held')
+      await turn?.untilFree(scope)
+      throw new NotKept('deferred')
     }
-    if (isBehind) await takeLog(log, replica)
+    if (isBehind) await takeLog(log, turn && needed !== null ? inTurn(replica, turn, scope) : replica)
     // The ensemble needs a witness that this log does not belong to. So the server was wiped, or
     // restored from a backup made before it got the vote.
     else if (needed !== null && voter !== needed) vote?.lost()
@@ -212,8 +213,19 @@ export async function readLog(
   }
 }
 
+/** Returns a replica that has the turn from when it takes records, unless it does not restart. */
+const inTurn = (replica: RecordedReplica, turn: RestartTurn, scope: string): CatchingUp => ({
+  findKnownRecord: (ends) => replica.findKnownRecord(ends),
+  takeRecords: async (records) => {
+    await turn.take(scope)
+    const taken = await replica.takeRecords(records)
+    if (taken !== true) turn.end(scope)
+    return taken
+  },
+})
+
 /** Downloads the records that the replica lacks, or all of them if its own log is of no help. */
-async function takeLog(log: SealedLog, replica: RecordedReplica): Promise<void> {
+async function takeLog(log: SealedLog, replica: CatchingUp): Promise<void> {
   const missing = await log.read((ends) => replica.findKnownRecord(ends))
   if ((await replica.takeRecords(missing)) === 'needsAll') await replica.takeRecords(await log.read())
 }

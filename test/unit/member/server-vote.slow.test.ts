@@ -244,6 +244,27 @@ describe('the vote at a signaling server', () => {
     await expect.poll(() => second.did[1], { timeout: 20_000 }).toMatch(/^votes from/)
   })
 
+  test('is not reserved by a tab that cannot take the log', async () => {
+    const locks = new MemoryLocks() as unknown as LockManager
+    const [ann, first, second] = [new Page(), new Page(locks), new Page(locks)]
+    ann.last = 1
+    ann.moves = true
+    ann.is('leading', witness)
+    await expect.poll(() => ann.did).toContain('stored 3')
+    ann.close()
+    first.takeRecords = async () => {
+      first.did.push('declined')
+      return false
+    }
+    first.is('looking', witness)
+    await expect.poll(() => first.did).toContain('declined')
+    first.close()
+    await sleep(0)
+    expect((await locks.query()).held).toEqual([])
+    second.is('looking', witness)
+    await takenFrom(ann, second)
+  })
+
   test.each(['freeze', 'pagehide'])('is not reserved by a restarting tab after %s', async (type) => {
     const { first, locks } = await oneOfTwoRestarts()
     const [turn] = (await locks.query()).held ?? []
