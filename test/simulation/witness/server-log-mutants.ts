@@ -123,7 +123,7 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'downloads-all',
     'member/server-log-days',
     'a device that lacks a few writes downloads the whole log',
-    member('server-log-chunk', '(ends) => replica.findKnownRecord(ends)', 'async () => -1'),
+    member('server-log-chunk', 'read((ends) => replica.findKnownRecord(ends))', 'read(async () => -1)'),
   ),
   byTest(
     'last-records-after-own-entries',
