@@ -5,7 +5,7 @@ import { sizeOf } from './blocks.ts'
 import { Compactor, type UploadSlot } from './compactor.ts'
 import { type LogActivity, NotKept } from './log-channel.ts'
 import type { LogReplicatorParts, RecordedReplica } from './replicator.ts'
-import { RestartTurn } from './restart-turn.ts'
+import { RestartLock } from './restart-lock.ts'
 import { SealedLog, type SealedLogParts } from './sealed-log.ts'
 import { voterOf, voteWith } from './server-vote.ts'
 
@@ -33,7 +33,7 @@ export interface Environment {
   /** The minimum number of bytes that a compaction must free (see CompactorParts). */
   readonly gainBytes?: number
   /** Without this, a page restarts from the server log regardless of the other pages. */
-  readonly turn?: RestartTurn
+  readonly restartLock?: RestartLock
 }
 
 const sleep = (ms: number): Promise<undefined> =>
@@ -45,7 +45,12 @@ const sleep = (ms: number): Promise<undefined> =>
 const ENVIRONMENT: Environment = {
   now: () => performance.now(),
   wait: sleep,
-  turn: new RestartTurn({ locks: globalThis.navigator?.locks, page: globalThis, wall: () => Date.now(), wait: sleep }),
+  restartLock: new RestartLock({
+    locks: globalThis.navigator?.locks,
+    page: globalThis,
+    wall: () => Date.now(),
+    wait: sleep,
+  }),
 }
 
 export interface WriteTerms {
@@ -181,7 +186,7 @@ export async function readLog(
   log: SealedLog,
   replica: RecordedReplica,
   { needed, mayTake, slot }: ReadTerms,
-  { now, gainBytes, turn }: Environment = ENVIRONMENT,
+  { now, gainBytes, restartLock }: Environment = ENVIRONMENT,
 ): Promise<void> {
   const { vote } = replica
   const scope = `${needed}:${vote?.browser}`
@@ -193,14 +198,14 @@ export async function readLog(
     // `hold` takes the write lease, and rejects if another page has it.
     if (voter !== undefined && needed !== null) await log.hold()
     const isBehind = end !== null && (await replica.lacksRecords(end))
-    if (!isBehind) turn?.end(scope)
-    else if (await turn?.isTakenElsewhere(scope)) {
+    if (!isBehind) restartLock?.release(scope)
+    else if (await restartLock?.isTakenElsewhere(scope)) {
       // The restarting page will need the lease.
       log.close()
-      await turn?.untilFree(scope)
+      await restartLock?.untilFree(scope)
       throw new NotKept('deferred')
     }
-    if (isBehind) await takeLog(log, turn && needed !== null ? inTurn(replica, turn, scope) : replica)
+    if (isBehind) await takeLog(log, restartLock && needed !== null ? underLock(replica, restartLock, scope) : replica)
     // The ensemble needs a witness that this log does not belong to. So the server was wiped, or
     // restored from a backup made before it got the vote.
     else if (needed !== null && voter !== needed) vote?.lost()
@@ -213,13 +218,13 @@ export async function readLog(
   }
 }
 
-/** Returns a replica that has the turn from when it takes records, unless it does not restart. */
-const inTurn = (replica: RecordedReplica, turn: RestartTurn, scope: string): CatchingUp => ({
+/** Returns a replica that holds the lock from when it takes records, unless it does not restart. */
+const underLock = (replica: RecordedReplica, restartLock: RestartLock, scope: string): CatchingUp => ({
   findKnownRecord: (ends) => replica.findKnownRecord(ends),
   takeRecords: async (records) => {
-    await turn.take(scope)
+    await restartLock.take(scope)
     const taken = await replica.takeRecords(records)
-    if (taken !== true) turn.end(scope)
+    if (taken !== true) restartLock.release(scope)
     return taken
   },
 })

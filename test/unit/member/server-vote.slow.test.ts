@@ -7,7 +7,7 @@ import { WebSocket } from 'ws'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { witnessId } from '../../../src/base/witness-id.ts'
 import { LogReplicator, type RecordedReplica } from '../../../src/member/server-log/replicator.ts'
-import { RestartTurn, type RestartTurnParts } from '../../../src/member/server-log/restart-turn.ts'
+import { RestartLock, type RestartLockParts } from '../../../src/member/server-log/restart-lock.ts'
 import * as chunk from '../../../src/member/server-log/server-log-chunk.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
@@ -67,7 +67,7 @@ class Page extends FakeReplica implements RecordedReplica {
   hangsInRestart = false
   readonly events = new EventTarget()
   /** `tabOf` are the Web Locks of the browser, if this page is one of its several tabs. */
-  constructor(tabOf?: RestartTurnParts['locks']) {
+  constructor(tabOf?: RestartLockParts['locks']) {
     super()
     const url = `ws://127.0.0.1:${server.address.port}`
     const page = this
@@ -89,11 +89,11 @@ class Page extends FakeReplica implements RecordedReplica {
     }
     const now = () => performance.now()
     const wait = (ms: number) => sleep(ms, undefined)
-    const turn = new RestartTurn({ locks: tabOf, page: this.events, wall: Date.now, wait })
+    const restartLock = new RestartLock({ locks: tabOf, page: this.events, wall: Date.now, wait })
     const code = async () => ({
       ...chunk,
       readLog: (...[log, replica, terms]: Parameters<typeof chunk.readLog>) =>
-        chunk.readLog(log, replica, terms, { now, wait, turn }),
+        chunk.readLog(log, replica, terms, { now, wait, restartLock }),
     })
     if (tabOf !== undefined) Object.assign(this.vote, { browser: 'the browser' })
     this.replicator = new LogReplicator({ servers, key, ensemble, replica: this, now, code })
@@ -267,11 +267,11 @@ describe('the vote at a signaling server', () => {
 
   test.each(['freeze', 'pagehide'])('is not reserved by a restarting tab after %s', async (type) => {
     const { first, locks } = await oneOfTwoRestarts()
-    const [turn] = (await locks.query()).held ?? []
-    expect(turn?.name).toMatch(/^tabkeeper-restart:/)
+    const [lock] = (await locks.query()).held ?? []
+    expect(lock?.name).toMatch(/^tabkeeper-restart:/)
     first.events.dispatchEvent(new Event(type))
     await sleep(0)
-    expect((await locks.query()).held).not.toContainEqual(turn)
+    expect((await locks.query()).held).not.toContainEqual(lock)
   })
 
   test('is discovered by a page that does not know about it, even if other members seem present', async () => {

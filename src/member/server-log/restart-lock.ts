@@ -3,12 +3,12 @@ import { swallow } from '../../base/debug.ts'
 // This file belongs to the lazy chunk that is loaded if a signaling server stores logs.
 
 /** The longest time for which other pages wait for one restart, in milliseconds. */
-const TURN_MS = 3000
-/** How often a waiting page checks whether the turn has ended, in milliseconds. */
+const HELD_MS = 3000
+/** How often a waiting page checks whether the lock is free, in milliseconds. */
 const POLL_MS = 100
 
-export interface RestartTurnParts {
-  /** Undefined where there are no Web Locks. Every page then has the turn. */
+export interface RestartLockParts {
+  /** Undefined where there are no Web Locks. Pages then restart independently. */
   readonly locks: Pick<LockManager, 'request' | 'query'> | undefined
   /** The target on which the events `freeze` and `pagehide` can be captured. */
   readonly page: Partial<Pick<EventTarget, 'addEventListener'>>
@@ -23,27 +23,27 @@ export interface RestartTurnParts {
  * others can then catch up from it. If all restarted, they would compete for the processor, and be
  * disconnected for long enough to lose their holds.
  *
- * The turn is a Web Lock whose name ends with the time at which it was taken. No page waits for
- * that lock, and an old one is ignored, so a page that is stopped delays the others only briefly.
- * The turn only saves work: safety does not depend on it.
+ * It is a Web Lock whose name ends with the time at which it was taken. Other pages only query it,
+ * and ignore an old one, so a page that is stopped delays them only briefly. The lock only saves
+ * work: safety does not depend on it.
  */
-export class RestartTurn {
-  readonly #parts: RestartTurnParts
-  /** The turns that this page has, by their scope. Aborting `over` releases the lock. */
+export class RestartLock {
+  readonly #parts: RestartLockParts
+  /** The locks that this page has, by their scope. Aborting `over` releases the lock. */
   readonly #own = new Map<string, { readonly name: string; readonly over: AbortController }>()
 
-  constructor(parts: RestartTurnParts) {
+  constructor(parts: RestartLockParts) {
     this.#parts = parts
   }
 
   /**
-   * Takes the turn among the pages with the same `scope`. The caller must have held the server log's
-   * lease since it checked `isTakenElsewhere`, so that no two pages do this concurrently.
+   * Takes the lock among the pages with the same `scope`. The caller must have held the server
+   * log's lease since it checked `isTakenElsewhere`, so that no two pages do this concurrently.
    */
   async take(scope: string): Promise<void> {
     const { locks, page, wall, wait } = this.#parts
     if (!locks) return
-    this.end(scope)
+    this.release(scope)
     const name = `${prefixOf(scope)}${wall()}`
     const over = new AbortController()
     const ended = new Promise((resolve) => over.signal.addEventListener('abort', resolve))
@@ -52,7 +52,7 @@ export class RestartTurn {
     // A frozen page continues no restart, and a lock would keep it out of the back/forward cache.
     for (const type of ['freeze', 'pagehide'])
       page.addEventListener?.(type, end, { capture: true, signal: over.signal })
-    void wait(TURN_MS).then(end)
+    void wait(HELD_MS).then(end)
     await new Promise<void>((granted) => {
       const hold = (): Promise<unknown> => {
         granted()
@@ -63,14 +63,14 @@ export class RestartTurn {
     })
   }
 
-  /** Ends this page's turn, if it has one. */
-  end(scope: string): void {
+  /** Releases this page's lock, if it has one. */
+  release(scope: string): void {
     this.#own.get(scope)?.over.abort()
   }
 
-  /** Resolves once no other page has the turn, and after `TURN_MS` at the latest. */
+  /** Resolves once no other page has the lock, and after `HELD_MS` at the latest. */
   async untilFree(scope: string): Promise<void> {
-    for (let waited = 0; waited < TURN_MS && (await this.isTakenElsewhere(scope)); waited += POLL_MS)
+    for (let waited = 0; waited < HELD_MS && (await this.isTakenElsewhere(scope)); waited += POLL_MS)
       await this.#parts.wait(POLL_MS)
   }
 
@@ -82,7 +82,7 @@ export class RestartTurn {
       ({ name = '' }) =>
         name.startsWith(prefix) &&
         name !== this.#own.get(scope)?.name &&
-        Math.abs(wall() - Number(name.slice(prefix.length))) < TURN_MS,
+        Math.abs(wall() - Number(name.slice(prefix.length))) < HELD_MS,
     )
   }
 }
