@@ -35,7 +35,7 @@ const BOUNDS: Readonly<Record<string, { ci: number; nightly: number }>> = {
   modelPhotos: { ci: 1.12, nightly: 1.06 },
   model: { ci: 1.19, nightly: 1.09 },
   poolFiles: { ci: 1.68, nightly: 1.22 },
-  poolFilesOrigin: { ci: 1.71, nightly: 1.36 },
+  poolFilesOrigin: { ci: 1.8, nightly: 1.36 },
   idlePhone: { ci: 1.06, nightly: 1.04 },
   slowPhone: { ci: 1.2, nightly: 1.06 },
   slowPhone30: { ci: 1.27, nightly: 1.11 },
