@@ -99,28 +99,45 @@ export function withoutUnusedMethods(code: string, internal: readonly string[]):
   return rest === code ? code : withoutUnusedMethods(rest, internal)
 }
 
-/** What the worker does not use, but tree shaking leaves in it. */
-const UNUSED_PARTS = [
-  // The shortcuts of idb, such as `db.get`. The worker opens all its transactions explicitly.
-  /^(?:const|var) readMethods\b[\s\S]*?^replaceTraps\([\s\S]*?^\}\)\);$/m,
-  // Comlink's release of proxies, of which the worker creates none.
-  /^(?:(?:const|var) proxyFinalizers = )?"FinalizationRegistry" in globalThis &&[\s\S]*?^\}\);$/m,
+/** The parts of croner that no schedule reaches. */
+export const UNUSED_OF_CRONER: readonly RegExp[] = [
   // Croner's `match`, and what only its timers and its unused options need.
   /^\t\tlet \w+ = this\.fixedTimeRule === .*\n\t\tthis\.isFixedTime = .*$/m,
   /^\tmatch\(\w+, \w+\) \{\n\t\tif \(!\w+\.starYear[\s\S]*?^\t\}$/m,
   /^\t\tif \(this\.mode !== "auto"\) \{$[\s\S]*?^\t\t\}$/m,
+  /this\.mode = \w+\?\.mode .*"single-value", /,
+  /(?<=^\t\tswitch \(.*, this\.mode\) \{\n)[\s\S]*?(?=^\t\t\}$)/m,
+  /^\t\tif \(this\.sloppyRanges\) .*\n\t\telse /m,
+  /^\t\t.*"CronPattern: Syntax error, illegal stepping start \(NaN\)".*$/m,
+  /^\tif \(\w+\) throw .*"Invalid date passed to fromTZ\(\)".*$/m,
   /^\tstatic DAY_NAMES_QUARTZ = \{$[\s\S]*?^\t\};$/m,
   // Croner's checks of arguments whose types are fixed, and its dates with a numeric zone.
   /^\t\tif \(.*"CronPattern: Invalid part specified: ".*$/m,
   /^\t\tif \(.*"CronPattern: Pattern has to be of type string.".*$/m,
   /^\t\telse throw .*"CronDate: Invalid type \(".*$/m,
   /(?<=^\tfromString\(\w+\) \{\n)\t\tif \(typeof this\.tz == "number"\) \{$[\s\S]*?^\t\t\} else /m,
+  // Croner's dates in the device's own zone. Every schedule names its zone.
+  /^\tif \(\w+ === void 0\) return \w+\(\w+\.getFullYear\(\), .*$/m,
+  /^\t\telse this\.ms = \w+\.getMilliseconds\(\), this\.second = \w+\.getSeconds\(\), .*$/m,
+  /^\t\tif \(\w+ \|\| this\.tz === void 0\) \{$[\s\S]*?^\t\t\} else /m,
+  // Croner's checks for NaN of what a regular expression has matched as digits.
+  /(?<=parseInt\(\w+, 10\);\n\t\t)this\.validateNotNaN\(.*illegal stepping: \(NaN\)"\), /,
+]
+
+/** What the worker does not use, but tree shaking leaves in it. */
+const UNUSED_PARTS = [
+  // The shortcuts of idb, such as `db.get`. The worker opens all its transactions explicitly.
+  /^(?:const|var) readMethods\b[\s\S]*?^replaceTraps\([\s\S]*?^\}\)\);$/m,
+  // Comlink's release of proxies, of which the worker creates none.
+  /^(?:(?:const|var) proxyFinalizers = )?"FinalizationRegistry" in globalThis &&[\s\S]*?^\}\);$/m,
+  ...UNUSED_OF_CRONER,
   // The details of Zab's marks, which only the tests print.
   /(?<=\bmark\(orders, "[\w-]+"), .*(?=\);$)/gm,
 ]
 
-function withoutUnusedParts(code: string): string {
-  return UNUSED_PARTS.reduce((rest, part) => {
+/** Replaces the parts by spaces, so that the source map stays valid. Throws if one is missing. */
+export function withoutParts(code: string, parts: readonly RegExp[]): string {
+  return parts.reduce((rest, part) => {
     if (rest.search(part) < 0) throw new Error(`The worker lacks ${part}: update UNUSED_PARTS.`)
     return rest.replace(part, (text) => text.replace(/./g, ' '))
   }, code)
@@ -138,7 +155,7 @@ export const shrinkWorker: Plugin = {
     if (name !== 'replica') return null
     const internal = internalMethods(source)
     // Declarations of one kind can be joined. The spaces keep the columns of the source map.
-    const trimmed = withoutUnusedMethods(withoutUnusedParts(source), internal).replace(/^const /gm, 'var   ')
+    const trimmed = withoutUnusedMethods(withoutParts(source, UNUSED_PARTS), internal).replace(/^const /gm, 'var   ')
     const { code, map } = await minify(trimmed, {
       module: true,
       ecma: 2020,
