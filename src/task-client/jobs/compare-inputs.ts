@@ -9,7 +9,7 @@ import { difference, includes, indexesOf, sizeOf, spanOf, union } from './spans.
 
 /** `ledger` must have been made for `inputs`. */
 export interface Comparison {
-  readonly id: string
+  readonly givenId: string
   readonly inputs: JobInputs
   readonly tracker: JobTracker
   readonly ledger: JobLedger
@@ -43,11 +43,11 @@ export async function beginsDifferently(comparison: Comparison): Promise<boolean
  * stored ones. It does not read an iterator if the job is complete.
  */
 export async function compareInputs(comparison: Comparison): Promise<void> {
-  const { id, inputs, tracker, ledger, signal } = comparison
+  const { givenId, inputs, tracker, ledger, signal } = comparison
   const { head } = tracker
-  const remedy = `use another id, or delete that job first. To start again, await (await queue.job('${id}')).delete()`
+  const remedy = `use another id, or delete that job first. To start again, await (await queue.job(${JSON.stringify(givenId)})).delete()`
   const refusal = (how: string): KeeperError =>
-    new KeeperError('NodeExists', `the job ${id} ${how}: ${remedy}`, { path: 'inputs' })
+    new KeeperError('NodeExists', `the job ${givenId} ${how}: ${remedy}`, { path: 'inputs' })
   const differs = (how: string): KeeperError => refusal(`has other inputs (${how})`)
   const oneOf = (first: number, count: number): KeeperError =>
     differs(`${count === 1 ? '' : `one of the ${count} from `}inputs[${first}] differs`)

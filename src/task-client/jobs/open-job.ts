@@ -138,7 +138,7 @@ export class JobOpening implements Opening {
       return this.replacing
     }
     const isChangedOrFree = async (watch: Watch): Promise<boolean> =>
-      (await client.exists(parts.paths.record(expired.id), { watch }))?.version !== expired.tracker.headVersion ||
+      (await client.exists(parts.paths.record(expired.key.job), { watch }))?.version !== expired.tracker.headVersion ||
       (await dataOrNull(client, lock.path, { watch })) === null
     await untilTrue(client, isChangedOrFree, expired.signal)
   }
@@ -151,22 +151,22 @@ export class JobOpening implements Opening {
 
   /** Makes this job the call's, and reads another job in the way that its numbering demands. */
   async #adopt({ context, paths }: WriterParts, { prefix, head, ctime }: StoredHead): Promise<void> {
-    const { id, inputs, single, sharedDigest } = this.#plan
+    const { id, givenId, inputs, single, sharedDigest } = this.#plan
     const hasId = sharedDigest !== undefined
     if (hasId && inputs.sourceJob !== null) {
       const isOrdered = limitsOf(await new QueueFacts(context, paths).config(), single.group).ordered === true
       inputs.readSourceJob({ keepsIndexes: head.keepsIndexes === true, isOrdered })
     }
-    this.key = { job: id, prefix }
+    this.key = { job: id, prefix, givenId }
     this.stored = { head, ctime }
   }
 
   async #comparison({ context, paths }: WriterParts): Promise<Comparison> {
-    const { id, signal } = this.#plan
+    const { givenId, signal } = this.#plan
     // A collection stays unread, since any input may still have to be stored.
     const inputs = this.#plan.inputs.size === null ? this.#plan.inputs : this.#plan.inputs.copyToCompare()
     const tracker = await new JobTracker(context, paths, this.key).read()
-    return { id, inputs, tracker, ledger: new JobLedger(paths, this.key, inputs), signal }
+    return { givenId, inputs, tracker, ledger: new JobLedger(paths, this.key, inputs), signal }
   }
 
   async #findExpired(parts: WriterParts): Promise<ExpiredJob | null> {
@@ -188,7 +188,12 @@ export class JobOpening implements Opening {
   /** Like `beginsDifferently`, but resolves with false if the job is cancelled meanwhile. */
   async #beginsDifferently({ context, paths }: WriterParts, expired: ExpiredJob): Promise<boolean> {
     const stop = new AbortController()
-    const changed = untilHeadChanges(context.client, paths.record(expired.id), expired.tracker.headVersion, stop.signal)
+    const changed = untilHeadChanges(
+      context.client,
+      paths.record(expired.key.job),
+      expired.tracker.headVersion,
+      stop.signal,
+    )
     try {
       // The writer reports an error of the inputs, and leaves the job as it is.
       return await Promise.race([beginsDifferently(expired).catch(swallow(false)), changed.then(() => false)])
@@ -201,8 +206,8 @@ export class JobOpening implements Opening {
    * Overwrites the head, unless it has changed. The id never lacks a job, so a task may already
    * have it in `after`. The old job's tasks have another prefix, and are left to retention.
    */
-  async #replace(parts: WriterParts, { id, key, age, tracker }: ExpiredJob): Promise<void> {
-    const { head, shared, signal } = this.#plan
+  async #replace(parts: WriterParts, { key, age, tracker }: ExpiredJob): Promise<void> {
+    const { id, head, shared, signal } = this.#plan
     const record = asHead(head, { ...(headOf(head) as JobState), addedAtAge: age })
     const also = await ledgerDeletion(parts.context.client, parts.paths, key.prefix)
     await write(parts, { id, record, replaces: tracker.headVersion, also }, shared, signal)
@@ -214,13 +219,15 @@ export class JobOpening implements Opening {
     const { context, paths } = parts
     const { single, sharedDigest } = this.#plan
     const comparison = await this.#comparison(parts)
-    const { id, inputs, tracker, ledger } = comparison
+    const { givenId, inputs, tracker, ledger } = comparison
     const { head } = tracker
     if (head.name !== single.name) {
-      throw new KeeperError('NodeExists', `the job ${id} has tasks of another name`, { path: 'id' })
+      throw new KeeperError('NodeExists', `the job ${givenId} has tasks of another name`, { path: 'id' })
     }
     if ((head.sharedDigest ?? sharedDigest) !== sharedDigest) {
-      warn(`the job ${id} exists with another shared value, which it keeps: use another id, or delete that job first`)
+      warn(
+        `the job ${givenId} exists with another shared value, which it keeps: use another id, or delete that job first`,
+      )
     }
     if (inputs.size !== null) {
       // While another call adds, the ledger is changing. This call compares it when it takes over.

@@ -66,7 +66,7 @@ async function interrupt(inputs: readonly unknown[] = numbers(40), options: MapO
 test('a refused import says how to start again', async () => {
   await serve()
   await interrupt(['header', 'a'])
-  const message = expect.stringContaining("To start again, await (await queue.job('j')).delete()")
+  const message = expect.stringContaining('To start again, await (await queue.job("j")).delete()')
   await expect(map(['header', 'b'])).rejects.toMatchObject({ ...OTHER_INPUTS, message })
   await tabs.until(here.queue.job('j').then((job) => job?.delete()))
   expect(await tabs.until((await map(['header', 'b'])).result())).toEqual(['header', 'b'])

@@ -111,6 +111,20 @@ describe('in a queue', () => {
     expect((await tabs.until(listed())).filter((one) => one.startsWith(stored))).toEqual([])
   })
 
+  test("a job's errors name the id that was passed", async () => {
+    await work()
+    const id = "Ann's texts"
+    const job = await tabs.until(page.queue.map('same', [1], { id }))
+    expect(await tabs.errorOf(page.queue.map('same', [1, 2], { id }))).toMatchObject({
+      message: expect.stringMatching(/the job Ann's texts has other inputs.*queue\.job\("Ann's texts"\)/),
+    })
+    const naming = { message: expect.stringContaining(`job ${id}`) }
+    expect(await tabs.errorOf(page.queue.map('id', [1], { id }))).toMatchObject(naming)
+    const found = await tabs.until(page.queue.job(id))
+    await tabs.until(job.delete())
+    for (const one of [job, found]) expect(await tabs.errorOf(Promise.resolve(one?.result()))).toMatchObject(naming)
+  })
+
   test('a handle tells a job from a task with the same long id', async () => {
     await work()
     const job = await tabs.until(page.queue.map('same', [1], { id: LONG }))
