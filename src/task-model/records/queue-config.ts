@@ -84,9 +84,8 @@ export interface QueueConfig {
    */
   readonly eachGroup?: GroupLimits
   /**
-   * Limits by group name. An entry replaces `eachGroup` for its group; the two are not merged. The
-   * names are stored like {@link AddOptions.id | ids}: `configure` accepts both forms, and the
-   * configuration that is returned has the stored one.
+   * Limits by group name. An entry replaces `eachGroup` for its group; the two are not merged. A
+   * name is any string that can be an {@link AddOptions.id | id}.
    */
   readonly groups?: Readonly<Record<string, GroupLimits>>
   /**
@@ -161,7 +160,12 @@ export function checkChange(change: ConfigChange): void {
   const { rate, eachGroup, groups } = change
   checkPart(rate, RATE, 'rate')
   checkLimits(eachGroup, 'eachGroup')
-  for (const [name, limits] of Object.entries(groups ?? {})) checkLimits(limits, `groups.${checkId('groups', name)}`)
+  for (const [name, limits] of Object.entries(groups ?? {})) {
+    const stored = storedTaskId(checkId('groups', name))
+    if (stored !== name && groups?.[stored])
+      throw refuse(`groups.${name}`, `is the same group as ${stored}: remove one`)
+    checkLimits(limits, `groups.${name}`)
+  }
 }
 
 function checkLimits(limits: GroupLimits | undefined, argument: string): void {
@@ -261,10 +265,16 @@ export function encodeConfig(
     // `config` lacks the stored settings if one of them is invalid.
     if (key in change || config[key] === undefined) settings[key] = config[key] === NONE ? UNLIMITED : config[key]
   }
+  if ('groups' in change) {
+    // `withGivenNames` reads this field.
+    const names = Object.keys(change.groups ?? {}).filter((name) => storedTaskId(name) !== name)
+    settings['groupNames'] = names.length > 0 ? names : undefined
+  }
   return utf8(JSON.stringify({ ...settings, pausedFor: pausedFor || undefined }))
 }
 
-function parseSettings(bytes: Uint8Array | null): Record<string, unknown> {
+/** Returns the stored fields without validating them, or none if the data is no JSON object. */
+export function parseSettings(bytes: Uint8Array | null): Record<string, unknown> {
   if (bytes === null || bytes.length === 0) return {}
   try {
     return checkObject(JSON.parse(fromUtf8(bytes)), 'config')

@@ -30,12 +30,17 @@ describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ
     const { queue } = await tabs.openQueue()
     const groups = { [name]: { ordered: true, stopOnFailure: true } }
     const config = await tabs.until(queue.configure({ maxPending: 50, eachGroup: { ordered: true }, groups }))
-    expect(Object.keys(config.groups ?? {})).toEqual([storedTaskId(name)])
-    for (const release of [RELEASE_0_6, RELEASE_0_7]) {
+    const rewriteWith = async (release: typeof RELEASE_0_7) => {
       const old = new release.TaskQueue<Jobs>(await tabs.open(undefined, undefined, release.Client), 'q')
       await tabs.until(old.configure(await tabs.until(old.config())))
-      expect(await tabs.until(queue.config())).toEqual(config)
+      return tabs.until(queue.config())
     }
+    expect(await rewriteWith(RELEASE_0_7)).toEqual(config)
+    // 0.6 drops the fields that it does not know, and with them the given names.
+    expect(await rewriteWith(RELEASE_0_6)).toEqual({
+      ...config,
+      groups: { [storedTaskId(name)]: config.groups?.[name] },
+    })
 
     const behindFailure = async (group: string) => {
       await tabs.until(queue.add('double', 0, { group }))
@@ -52,4 +57,19 @@ describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ
     await tabs.until(queue.configure({ groups: { ...config.groups, [name]: { ordered: true } } }))
     expect(await tabs.until(stopped.result())).toBe(2)
   })
+
+  test('finds its limits in the configuration, so that they can be edited', async () => {
+    const { queue } = await tabs.openQueue()
+    const configured = await tabs.until(queue.configure({ groups: { [name]: { concurrency: 0 }, other: {} } }))
+    expect(Object.keys(configured.groups ?? {})).toEqual([name, 'other'])
+    const { groups = {} } = await tabs.until(queue.configure({ maxPending: 5 }))
+    await tabs.until(queue.configure({ groups: { ...groups, [name]: { ...groups[name], weight: 2 } } }))
+    expect((await tabs.until(queue.config())).groups).toEqual({ [name]: { concurrency: 0, weight: 2 }, other: {} })
+  })
+})
+
+test('both forms of one name are refused, because one would lose its limits', async () => {
+  const { queue } = await tabs.openQueue()
+  const groups = { [storedTaskId('Ann Lee')]: { ordered: true }, 'Ann Lee': { weight: 2 } }
+  await expect(queue.configure({ groups })).rejects.toMatchObject({ code: 'BadArguments', path: 'groups.Ann Lee' })
 })
