@@ -7,7 +7,7 @@ import { parseSettings, type QueueConfig } from './queue-config.ts'
 export function withGivenNames(config: QueueConfig, stored: Uint8Array | null): QueueConfig {
   const { groupNames } = parseSettings(stored)
   if (config.groups === undefined || !Array.isArray(groupNames)) return config
-  const given = new Map(groupNames.map((name) => [storedTaskId(`${name}`), name]))
+  const given = new Map(groupNames.filter((name) => typeof name === 'string').map((name) => [storedTaskId(name), name]))
   const named = Object.entries(config.groups).map(([key, limits]) => [given.get(key) ?? key, limits])
   return { ...config, groups: Object.fromEntries(named) }
 }

@@ -1,4 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { utf8 } from '../../../src/base/bytes.ts'
+import { withGivenNames } from '../../../src/task-model/records/group-names.ts'
 import { storedTaskId } from '../../../src/task-model/task-ids.ts'
 import { RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
@@ -66,6 +68,11 @@ describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ
     await tabs.until(queue.configure({ groups: { ...groups, [name]: { ...groups[name], weight: 2 } } }))
     expect((await tabs.until(queue.config())).groups).toEqual({ [name]: { concurrency: 0, weight: 2 }, other: {} })
   })
+})
+
+test.each([[7], [null], [[{ toString: 1 }, null]]])('a malformed list of names is ignored: %j', (groupNames) => {
+  const config = { groups: { a: {} } }
+  expect(withGivenNames(config, utf8(JSON.stringify({ groupNames })))).toEqual(config)
 })
 
 test('both forms of one name are refused, because one would lose its limits', async () => {
