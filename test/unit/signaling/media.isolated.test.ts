@@ -50,8 +50,9 @@ test('a listener or a medium that throws once loses one signal, and no more', as
     bob,
   )
   const say = async (kind: 'announce' | 'seek'): Promise<void> => {
+    const before = heard.length + uncaught.length
     a?.send({ kind, ensemble, from: ann, incarnation: 1 } as Signal)
-    await new Promise((resolve) => setTimeout(resolve, 50))
+    await expect.poll(() => heard.length + uncaught.length, { timeout: 10_000 }).toBeGreaterThan(before)
   }
   await say('announce')
   await say('seek')
