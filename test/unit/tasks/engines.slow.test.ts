@@ -137,8 +137,11 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   expect(seen.traps).toBeLessThanOrEqual((seen.goodRuns + seen.badRuns) / plan.lastsFor)
   expect(seen.badRuns, 'the runs of bad inputs').toBeLessThanOrEqual(badAttempts + bad.size + seen.traps)
   expect(seen.goodRuns - done, 'the extra runs of good inputs').toBeLessThanOrEqual(incidents)
+  // A paused worker ends its idle Web Workers after a minute, except for one.
+  const paused = plan.absence === 'pause' ? plan.able.filter(({ place }) => place === 'Web Worker') : []
+  const ended = paused.reduce((sum, one) => sum + one.slots - 1, 0)
   // An incident replaces a runner, and the extra run may need another one.
-  expect(seen.loads, 'the loads').toBeLessThanOrEqual(slots + 2 * incidents)
+  expect(seen.loads, 'the loads').toBeLessThanOrEqual(slots + ended + 2 * incidents)
   expect(seen.harmlessRuns, 'the runs of harmless inputs').toBeLessThanOrEqual(harmless.size * attempts + incidents)
   expect(seen.failedLoads, 'the failed loads').toBeLessThanOrEqual(slots * (2 + seconds / 10))
   expect(tabs.problems).toEqual([])
@@ -182,6 +185,9 @@ test('exactly the bad items fail, at a cost that the incidents bound', { timeout
     { numRuns, examples, endOnFailure: true },
   )
 })
+
+test('a pause costs only the loads of the Web Workers that have ended', () =>
+  runJob({ ...SOUND, absence: 'pause', able: [{ place: 'Web Worker', slots: 2 }], duration: 100 }))
 
 test('release 0.6 passes without an incident', () => runJob(SOUND, RELEASE_0_6))
 
