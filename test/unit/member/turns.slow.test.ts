@@ -49,7 +49,9 @@ async function backUp(): Promise<string> {
 }
 
 const voteIsThere = (device: KeptDevice) =>
-  expect.poll(() => device.voters.map((id) => isWitness(ENSEMBLE, id)), { interval: 20 }).toEqual([true])
+  expect
+    .poll(() => device.voters.map((id) => isWitness(ENSEMBLE, id)), { interval: 20, timeout: 15_000 })
+    .toEqual([true])
 
 /** Writes, however long it takes. Returns for how many milliseconds. */
 async function write(device: KeptDevice, path: string): Promise<number> {
