@@ -196,12 +196,15 @@ export class PlainQueue {
     return this.#isOrdered(task) ? group.slice(0, group.indexOf(task)) : []
   }
 
-  /** True if a task ahead of this one waits for it, also indirectly and through other groups. */
+  /**
+   * True if a task ahead of this one waits for it, also indirectly and through other groups. It is
+   * enough that it did so at the assignment, so the chain may have a task that has just ended.
+   */
   #isNeeded(task: Task): boolean {
     const needed = new Set(this.#older(task).filter(({ state }) => state === 'open'))
     for (const one of needed) {
       for (const other of [...one.awaited.map((id) => this.get(id)), ...this.#older(one)])
-        if (other.state === 'open') needed.add(other)
+        if (other.state === 'open' || this.#now() < other.endedAt + SLACK) needed.add(other)
     }
     return needed.has(task)
   }
