@@ -184,3 +184,12 @@ test('plain tasks outside ordered groups are still pipelined', async () => {
   expect(today.transactions).toBe(before.transactions)
   expect(today.time).toBeLessThanOrEqual(before.time)
 })
+
+test.each(['replace', 'debounce', 'rerun'] as const)(
+  'the last call with %s wins over earlier ones that store files',
+  async (mode) => {
+    const options = { delay: 5000, dedup: { key: 'draft', mode } }
+    const sent = await runs(...[photo('first'), 'x'.repeat(2_000_000), 'last'].map((input) => add(input, options)))
+    expect(sent.map((text) => String(text).slice(0, 5))).toEqual(['last'])
+  },
+)
