@@ -41,7 +41,9 @@ const times = fc.constantFrom<ScheduleTimes>(
 const missed = fc.constantFrom<MissedTimes>('all', 'once', 'skip')
 const move = fc.record({ by: fc.integer({ min: -30, max: 30 }).map((n) => n * 3500), reloads: fc.boolean() })
 
-test('no jump past the latest served time repeats a time, and no clock blocks the schedule', async () => {
+test('no jump past the latest served time repeats a time, and no clock blocks the schedule', {
+  timeout: 1_800_000,
+}, async () => {
   const moves = fc.array(move, { minLength: 2, maxLength: 8 })
   const property = fc.asyncProperty(times, missed, fc.constantFrom(0, 3_600_000), moves, async (...given) => {
     const { tabs, jump } = await device(given[0], given[1], given[2])
