@@ -186,7 +186,7 @@ test('plain tasks outside ordered groups are still pipelined', async () => {
 })
 
 test.each(['replace', 'debounce', 'rerun'] as const)(
-  'the last call with %s wins over earlier ones that store files',
+  'in an ordered group, the last call with %s wins over earlier ones that store files',
   async (mode) => {
     const options = { delay: 5000, dedup: { key: 'draft', mode } }
     const sent = await runs(...[photo('first'), 'x'.repeat(2_000_000), 'last'].map((input) => add(input, options)))
