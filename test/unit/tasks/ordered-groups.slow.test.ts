@@ -82,6 +82,15 @@ test.each(['directly', 'through another group', 'through the order of another gr
   },
 )
 
+test('a delayed task does not wait for younger ones, so it closes no cycle through them', async () => {
+  const sent = await start()
+  await add('first', { after: [await add('delayed', { group: 'h', delay: 5000 })] })
+  const job = await tabs.until(here.queue.map('send', ['item'], { group: 'g' }))
+  await add('follower', { group: 'h', after: [job] })
+  await tabs.until(here.queue.drained())
+  expect(sent).toEqual(['delayed', 'first', 'item', 'follower'])
+})
+
 test('a younger task passes a retried one that depends on its id', async () => {
   const sent = await start()
   await tabs.until(here.queue.configure({ keepFailed: 10 }))
