@@ -198,15 +198,21 @@ export class PlainQueue {
 
   /**
    * True if a task ahead of this one waits for it, also indirectly and through other groups. It is
-   * enough that it did so at the assignment, so the chain may have a task that has just ended.
+   * enough that it did so at the assignment. Chains only break when a task ends, so it suffices to
+   * look at the present, and at the moment before each recent end.
    */
   #isNeeded(task: Task): boolean {
-    const needed = new Set(this.#older(task).filter(({ state }) => state === 'open'))
-    for (const one of needed) {
-      for (const other of [...one.awaited.map((id) => this.get(id)), ...this.#older(one)])
-        if (other.state === 'open' || this.#now() < other.endedAt + SLACK) needed.add(other)
-    }
-    return needed.has(task)
+    const now = this.#now()
+    const ends = [...this.tasks.values()].map(({ endedAt }) => endedAt).filter((time) => now < time + SLACK)
+    return [now, ...ends].some((time) => {
+      const wasOpen = ({ state, addedAt, endedAt }: Task): boolean =>
+        addedAt <= time && (state === 'open' || time <= endedAt)
+      const needed = new Set(this.#older(task).filter(wasOpen))
+      for (const one of needed)
+        for (const other of [...one.awaited.map((id) => this.get(id)), ...this.#older(one)])
+          if (wasOpen(other)) needed.add(other)
+      return needed.has(task)
+    })
   }
 
   #checkTurn(task: Task): void {
