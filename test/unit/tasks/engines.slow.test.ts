@@ -48,9 +48,12 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   let outageEnds = Number.POSITIVE_INFINITY
   let absentSince: number | undefined
   let members: typeof tabs.workers = []
-  /** The workers in which a success has directly followed the harmless error. */
-  const informed = new Set<string>()
-  const engine = (place: Place, canLoad: boolean) => () => {
+  /**
+   * The devices at which a success has directly followed the harmless error. A context's `worker`
+   * cannot be the key, because it is the same for all guests.
+   */
+  const informed = new Set<symbol>()
+  const engine = (device: symbol, place: Place, canLoad: boolean) => () => {
     let row: string[] = []
     // Only a runner can be replaced, so an engine in a page never breaks.
     const isInRunner = place.startsWith('Web Worker')
@@ -67,12 +70,12 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
       loading ??= download()
       return loading
     }
-    const work = async (n: number, { setup, worker }: TaskContext): Promise<number> => {
+    const work = async (n: number, { setup }: TaskContext): Promise<number> => {
       await setup(load)
       if (plan.duration > 0) await sleep(tab.clock, plan.duration)
       if (harmless.has(n)) {
         seen.harmlessRuns++
-        if (row.push('harmless') >= 8 || !informed.has(worker)) seen.risky++
+        if (row.push('harmless') >= 8 || !informed.has(device)) seen.risky++
         throw new Error('no face found')
       }
       const before = row.at(-1)
@@ -84,7 +87,7 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
       }
       isBroken ||= bad.has(n) && isInRunner && plan.isPoisoned
       if (isBroken || bad.has(n)) throw new Error('invalid dimensions')
-      if (before === 'harmless') informed.add(worker)
+      if (before === 'harmless') informed.add(device)
       row = []
       if (plan.absence !== 'none' && absentSince === undefined) {
         absentSince = tabs.server.now
@@ -96,7 +99,7 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   }
   const all = plan.unable === null ? plan.able : [...plan.able, plan.unable]
   const start = ({ place, slots }: Plan['able'][number], canLoad: boolean): Promise<void> =>
-    tabs.work(place, engine(place, canLoad), {
+    tabs.work(place, engine(Symbol(place), place, canLoad), {
       slots,
       release,
       browser: canLoad ? tabs.browser : new Browser(tabs, 'b2'),
@@ -188,6 +191,20 @@ test('exactly the bad items fail, at a cost that the incidents bound', { timeout
 
 test('a pause costs only the loads of the Web Workers that have ended', () =>
   runJob({ ...SOUND, absence: 'pause', able: [{ place: 'Web Worker', slots: 2 }], duration: 100 }))
+
+// The first guest gets only inputs that the second has refused, so it sees no success after an error.
+test('an error that is harmless at one guest may still cost runners at another', () =>
+  runJob({
+    ...SOUND,
+    size: 69,
+    hasHarmless: true,
+    able: [
+      { place: 'Web Worker of a guest', slots: 1 },
+      { place: 'Web Worker of a guest', slots: 2 },
+    ],
+    unable: { place: 'page', slots: 2 },
+    duration: 100,
+  }))
 
 test('release 0.6 passes without an incident', () => runJob(SOUND, RELEASE_0_6))
 
