@@ -149,6 +149,18 @@ test('an error that a success has followed costs a runner only eight times in a 
   expect(runners.map(({ length }) => length)).toEqual([10, 6])
 })
 
+test('an error must prove harmless again if another task is the first to succeed in the new runner', async () => {
+  await work()
+  await run(['no face', 'a', ...times(8, 'no face'), 'b', 'no face', 'no face', 'c'], { maxCrashes: 0 })
+  expect(runners.map(({ length }) => length)).toEqual([10, 3, 1])
+})
+
+test('after an extra run, each failure costs a runner until a run succeeds', async () => {
+  await work()
+  await run([...times(4, 'no face'), 'a', 'no face', 'b', ...times(4, 'no face')])
+  expect(runners.map(({ length }) => length)).toEqual([2, 1, 1, 1, 7])
+})
+
 test('an error counts again once its task has succeeded in a new runner', async () => {
   await work()
   await run(['poison', 'cached'])
