@@ -509,7 +509,7 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
   readonly attempt: number
   /**
    * The id of the worker that is running the task: the same as `TaskWorker.id`, and as `worker` in
-   * the task's report.
+   * the task's report. At a guest it is always `'guest'`.
    */
   readonly worker: string
   /** Aborts with a {@link RunEndedError} once this run can no longer complete the task. */
