@@ -49,6 +49,15 @@ test('a guest on a slow line gets no further item that it would return too late'
   expect(together.runs[1]).toBeLessThanOrEqual(2)
 })
 
+test('a guest that vanishes during the extra run of a vanished guest does not hold up the job', async () => {
+  const guest = { ...PHONE, role: 'guest', speed: 0.1, fate: 'closing' } as const
+  const visitors = [
+    { ...guest, mbit: 1, space: 2e6, when: 0.1 },
+    { ...guest, mbit: 50, when: 0.7 },
+  ]
+  await check({ work: { items: 38, inputBytes: 200_000, resultBytes: 600_000, ms: 700 }, visitors })
+})
+
 test('an equal device on a fast line nearly halves the time', async () => {
   const { alone, together } = await check({ work: { ...PHOTOS, items: 40 }, visitors: [{ ...PHONE, mbit: 50 }] })
   expect(together.took / alone.took).toBeLessThan(0.6)
