@@ -35,6 +35,13 @@ export interface DedupRule {
   readonly throttle: number
 }
 
+/** The newest stored task among a keeper's overlapping calls that replace each other. */
+export interface NewestTask {
+  /** The record's `call`, or 0 if no task is stored yet. */
+  call: number
+  id: string
+}
+
 /** Validates `options.dedup`, or throws BadArguments. `newRecord` validates the key itself. */
 export function checkDedup(options: AddOptions): DedupRule {
   const { mode = 'join', throttle = 0 } = options.dedup as DedupOptions
@@ -118,11 +125,14 @@ export async function keyHolder(
   return before.find((one) => one?.record.state === 'wait' && one.record.dedup === key) ?? named
 }
 
-/**
- * Either the id of the task to join, or what to commit: the new task's record, and the operations
- * on the key's node and on its holder.
- */
-type KeyPlan = { readonly ops: readonly Op[]; readonly record: TaskRecord } | { readonly join: string }
+/** What to commit: the new task's record, and the operations on the key's node and its holder. */
+interface KeyWrite {
+  readonly ops: readonly Op[]
+  readonly record: TaskRecord
+}
+
+/** Either what to commit, or the id of the task to join. */
+type KeyPlan = KeyWrite | { readonly join: string }
 
 /** Reads the key's current holder, and plans how the new task is added. */
 export async function planKey(
@@ -179,6 +189,24 @@ export async function planKey(
   }
   return { join: other }
 }
+
+/**
+ * Returns the plan for a call that a later one has overtaken, or null. That happens while a call
+ * stores its files or repeats a refused write. It must not replace the later call's task, so its
+ * own task is added and cancelled in one transaction, as if it had been replaced.
+ */
+export function planIfOvertaken(paths: QueuePaths, { id, record, dedup, newest }: GuardedTask): KeyWrite | null {
+  if (!replaces(dedup) || newest === undefined || newest.call <= (record.call ?? 0)) return null
+  const data = encodeRecord(cancelled(record, newest.id))
+  return { ops: [{ op: 'setData', path: paths.record(id), data, version: -1 }], record }
+}
+
+/** Notes that the task is stored, so that no earlier call replaces it. */
+export function noteStored({ id, record: { call = 0 }, dedup, newest }: GuardedTask): void {
+  if (replaces(dedup) && newest !== undefined && newest.call < call) Object.assign(newest, { call, id })
+}
+
+const replaces = (rule: DedupRule | null): boolean => rule !== null && rule.mode !== 'join' && rule.mode !== 'reject'
 
 const hasDelay = ({ attempt, delay, runAt }: TaskRecord): boolean => delay > 0 || (attempt === 0 && runAt > 0)
 
