@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest'
-import { cases, fc } from '../../fixtures/fast-check.ts'
+import { cases, fc, IS_NIGHTLY } from '../../fixtures/fast-check.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { RELEASE_0_5, RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import type { Rule } from './model/plain-queue.ts'
@@ -16,6 +16,8 @@ const FAULTS_OF_0_6: Partial<Record<Rule, string>> = {
   once: 'The head of an interrupted job outlasts `keepFor`, so that its rows are not booked again.',
   chain: 'A job over a job also takes the result of an item that was retried.',
 }
+/** Only the larger sample of the nightly run has programs in which release 0.6 breaks these too. */
+const RARE_FAULTS_OF_0_6: readonly Rule[] = ['ends', 'kept', 'outcome', 'start']
 
 test('the queue does only what a plain model of the guides allows', { timeout: 1_800_000 }, async () => {
   const programs = fc.oneof(PROGRAM, ADDING_PROGRAM)
@@ -33,7 +35,8 @@ test('the model finds the faults of release 0.6, and none today in the same prog
     for (const { rule } of faults) broken.add(rule)
     if (faults.length > 0) expect(await play(program), JSON.stringify(program)).toEqual([])
   }
-  expect([...broken].sort()).toEqual(Object.keys(FAULTS_OF_0_6).sort())
+  const rare = IS_NIGHTLY ? RARE_FAULTS_OF_0_6 : []
+  expect([...broken].sort()).toEqual([...Object.keys(FAULTS_OF_0_6), ...rare].sort())
 })
 
 test('the model finds the faults of release 0.5', { timeout: 600_000 }, async () => {
