@@ -552,7 +552,7 @@ export class DispatcherState {
     const asks: TaskLease[] = []
     const recalls: TaskLease[] = []
     for (const run of new Set([...(stolen?.found ?? []), ...overdue])) {
-      // A lease with a speculative run stays, because deleting it would abort that run too.
+      // Deleting a lease aborts its speculative runs, so it stays unless their helpers are silent.
       if (this.speculations.isHelped(run.lease.id)) continue
       // COMPAT(0.6): Its workers cannot be asked. Remove `stages` here when 0.6 is refused.
       const mustAsk = run.state !== 'asked' && forecast.lineOf(run.lease.wid)?.record.stages
