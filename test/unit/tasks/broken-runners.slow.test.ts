@@ -143,6 +143,40 @@ test('the extra run gets a new runner at another worker too, and is the only one
 
 const times = (count: number, input: string): string[] => numbers(count).map(() => input)
 
+describe.each([2, 3])('with %i slots', (slots) => {
+  /** Runs a job whose items overlap, and returns the number of results and of extra runs. */
+  async function runTogether(inputs: readonly string[]): Promise<{ done: number; extraRuns: number }> {
+    let runs = 0
+    const engine = () => {
+      let isBroken = false
+      const handler = async (input: unknown): Promise<unknown> => {
+        runs++
+        await sleep(here.tab.clock, 1000)
+        isBroken ||= input === 'poison'
+        if (isBroken) throw new Error('invalid dimensions')
+        return input
+      }
+      return { work: handler }
+    }
+    await tabs.work('Web Worker', engine, { slots })
+    const job = await tabs.until(here.queue.map('work', inputs, { batches: false }))
+    await tabs.pass(20_000)
+    const { done, open } = await tabs.until(job.progress())
+    expect(open).toBe(0)
+    return { done, extraRuns: runs - inputs.length }
+  }
+
+  // Until the extra runs end, a worker cannot distinguish these two jobs.
+  test('each broken runner costs a good input an extra run', async () => {
+    const inputs = [...times(slots, 'poison'), ...times(slots, 'a')]
+    expect(await runTogether(inputs)).toEqual({ done: slots, extraRuns: slots })
+  })
+
+  test('a row of bad inputs causes one extra run for each slot', async () => {
+    expect(await runTogether(times(5 * slots, 'poison'))).toEqual({ done: 0, extraRuns: slots })
+  })
+})
+
 test('an error that a success has followed costs a runner only eight times in a row', async () => {
   await work()
   await run(['no face', 'a', ...times(12, 'no face'), 'b'])

@@ -36,6 +36,20 @@ type Plan = typeof plans extends fc.Arbitrary<infer T> ? T : never
 
 const isGuest = ({ place }: { readonly place: Place }): boolean => place.endsWith('guest')
 
+interface BadRun {
+  readonly input: number
+  readonly isAtGuest: boolean
+  /** Why the runner may be at fault. `row` means that another input has failed since its last success. */
+  readonly suspicion: 'trap' | 'row' | null
+}
+
+/** Returns how many of these runs of one input may cause an extra run, by docs/reference/retries.md. */
+function extraRunsAfter(runs: readonly BadRun[], retry: number): number {
+  // A failure in a row uses a retry if one is left, except at a guest.
+  const withRetry = runs.filter(({ isAtGuest }) => !isAtGuest).slice(0, retry)
+  return runs.filter((run) => run.suspicion === 'trap' || (run.suspicion === 'row' && !withRetry.includes(run))).length
+}
+
 async function runJob(plan: Plan, release?: Release): Promise<void> {
   const tabs = new ExecutorTabs()
   tabs.isInLeadersProcess = true
@@ -44,7 +58,8 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   const { tab, queue } = await tabs.page()
   const bad = new Set(plan.bad.flatMap(({ at, count }) => numbers(count).map((n) => at + n)))
   const harmless = new Set(numbers(plan.size).filter((n) => plan.hasHarmless && !bad.has(n) && (n === 1 || n % 5 > 2)))
-  const seen = { harmlessRuns: 0, risky: 0, loads: 0, failedLoads: 0, badRuns: 0, goodRuns: 0, traps: 0 }
+  const seen = { harmlessRuns: 0, risky: 0, loads: 0, failedLoads: 0, goodRuns: 0, traps: 0 }
+  const badRuns: BadRun[] = []
   let outageEnds = Number.POSITIVE_INFINITY
   let absentSince: number | undefined
   let members: typeof tabs.workers = []
@@ -54,7 +69,8 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
    */
   const informed = new Set<symbol>()
   const engine = (device: symbol, place: Place, canLoad: boolean) => () => {
-    let row: string[] = []
+    /** The inputs of this engine since its last success. */
+    let row: number[] = []
     // Only a runner can be replaced, so an engine in a page never breaks.
     const isInRunner = place.startsWith('Web Worker')
     let calls = 0
@@ -75,19 +91,22 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
       if (plan.duration > 0) await sleep(tab.clock, plan.duration)
       if (harmless.has(n)) {
         seen.harmlessRuns++
-        if (row.push('harmless') >= 8 || !informed.has(device)) seen.risky++
+        if (row.push(n) >= 8 || !informed.has(device)) seen.risky++
         throw new Error('no face found')
       }
       const before = row.at(-1)
-      row.push('other')
-      seen[bad.has(n) ? 'badRuns' : 'goodRuns']++
-      if (isInRunner && ++calls > plan.lastsFor) {
+      row.push(n)
+      const isWorn = isInRunner && ++calls > plan.lastsFor
+      const ifSound = isInRunner && row.some((other) => other !== n) ? 'row' : null
+      if (bad.has(n)) badRuns.push({ input: n, isAtGuest: isGuest({ place }), suspicion: isWorn ? 'trap' : ifSound })
+      else seen.goodRuns++
+      if (isWorn) {
         seen.traps++
         throw new WebAssembly.RuntimeError('memory access out of bounds')
       }
       isBroken ||= bad.has(n) && isInRunner && plan.isPoisoned
       if (isBroken || bad.has(n)) throw new Error('invalid dimensions')
-      if (before === 'harmless') informed.add(device)
+      if (before !== undefined && harmless.has(before)) informed.add(device)
       row = []
       if (plan.absence !== 'none' && absentSince === undefined) {
         absentSince = tabs.server.now
@@ -137,8 +156,12 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   // A harmless error is one only until its worker can know better, or in a long row of failures.
   const incidents = badAttempts + seen.traps + seen.risky
   const slots = all.reduce((sum, one) => sum + one.slots, 0) * (plan.absence === 'leave' ? 2 : 1)
-  expect(seen.traps).toBeLessThanOrEqual((seen.goodRuns + seen.badRuns) / plan.lastsFor)
-  expect(seen.badRuns, 'the runs of bad inputs').toBeLessThanOrEqual(badAttempts + bad.size + seen.traps)
+  expect(seen.traps).toBeLessThanOrEqual((seen.goodRuns + badRuns.length) / plan.lastsFor)
+  for (const n of bad) {
+    const runs = badRuns.filter(({ input }) => input === n)
+    const extraRuns = extraRunsAfter(runs, plan.retry)
+    expect(runs.length, `the runs of the bad input ${n}`).toBeLessThanOrEqual(attempts + extraRuns)
+  }
   expect(seen.goodRuns - done, 'the extra runs of good inputs').toBeLessThanOrEqual(incidents)
   // A paused worker ends its idle Web Workers after a minute, except for one.
   const paused = plan.absence === 'pause' ? plan.able.filter(({ place }) => place === 'Web Worker') : []
@@ -204,6 +227,36 @@ test('an error that is harmless at one guest may still cost runners at another',
     ],
     unable: { place: 'page', slots: 2 },
     duration: 100,
+  }))
+
+// The guest returns both inputs, one after an extra run. At the member, their retries swap runners.
+test('a bad input may get an extra run at a guest and another at a member', () =>
+  runJob({
+    ...SOUND,
+    size: 69,
+    bad: [{ at: 36, count: 2 }],
+    absence: 'leave',
+    outage: 3000,
+    able: [
+      { place: 'Web Worker', slots: 2 },
+      { place: 'Web Worker of a guest', slots: 1 },
+    ],
+    retry: 1,
+    duration: 100,
+  }))
+
+// The extra run of input 35 goes to the guest, whose failure cannot end the member's attempt.
+test('a bad input may get a second extra run from a member if a guest has failed the first', () =>
+  runJob({
+    ...SOUND,
+    size: 67,
+    bad: [{ at: 32, count: 4 }],
+    lastsFor: 30,
+    able: [
+      { place: 'Web Worker of a guest', slots: 2 },
+      { place: 'Web Worker', slots: 1 },
+    ],
+    batches: false,
   }))
 
 test('release 0.6 passes without an incident', () => runJob(SOUND, RELEASE_0_6))
