@@ -35,11 +35,14 @@ export interface DedupRule {
   readonly throttle: number
 }
 
-/** The newest stored task among a keeper's overlapping calls that replace each other. */
-export interface NewestTask {
-  /** The record's `call`, or 0 if no task is stored yet. */
-  call: number
-  id: string
+/** For each mode, the newest task that a keeper's overlapping calls with one key have stored. */
+export type NewestTasks = Partial<Record<DedupRule['mode'], { readonly id: string; readonly rank: number }>>
+
+/** A call's position among the keeper's overlapping calls with its key. */
+export interface Overlap {
+  readonly newest: NewestTasks
+  /** A later call has a higher rank, and so does a later entry of `addAll`. */
+  readonly rank: number
 }
 
 /** Validates `options.dedup`, or throws BadArguments. `newRecord` validates the key itself. */
@@ -86,12 +89,11 @@ function dedupChoice(
   { mode, throttle }: DedupRule,
   holder: HolderState,
 ): 'add' | 'join' | 'reject' | 'overtake' | 'replace' | 'follow' {
-  const newestWins = mode === 'replace' || mode === 'debounce'
-  if (holder.hasEnded && holder.age >= throttle) return newestWins ? 'overtake' : 'add'
+  if (holder.hasEnded && holder.age >= throttle) return newestWins(mode) ? 'overtake' : 'add'
   if (mode === 'join' || mode === 'reject') return mode
   // Only `throttle` keeps the key taken, so there is nothing to replace or to wait for.
   if (holder.hasEnded) return 'join'
-  if (newestWins) return 'overtake'
+  if (newestWins(mode)) return 'overtake'
   return holder.isBlocked || !holder.hasBegun ? 'replace' : 'follow'
 }
 
@@ -191,22 +193,31 @@ export async function planKey(
 }
 
 /**
- * Returns the plan for a call that a later one has overtaken, or null. That happens while a call
- * stores its files or repeats a refused write. It must not replace the later call's task, so its
- * own task is added and cancelled in one transaction, as if it had been replaced.
+ * Returns `plan`, unless a later call with the same mode has overtaken this one while it stored its
+ * files or repeated a refused write. If that call would have replaced this task, the task is added
+ * and cancelled in one transaction.
  */
-export function planIfOvertaken(paths: QueuePaths, { id, record, dedup, newest }: GuardedTask): KeyWrite | null {
-  if (!replaces(dedup) || newest === undefined || newest.call <= (record.call ?? 0)) return null
-  const data = encodeRecord(cancelled(record, newest.id))
+export function unlessOvertaken(
+  paths: QueuePaths,
+  { id, record, dedup, overlap }: GuardedTask,
+  plan: KeyWrite,
+): KeyWrite {
+  const later = dedup && overlap?.newest[dedup.mode]
+  if (!later || !overlap || later.rank < overlap.rank) return plan
+  // A plan that only writes the key cancels nothing. With `rerun`, both tasks then run.
+  if (!newestWins(dedup.mode) && plan.ops.length === 1) return plan
+  const data = encodeRecord(cancelled(record, later.id))
   return { ops: [{ op: 'setData', path: paths.record(id), data, version: -1 }], record }
 }
 
 /** Notes that the task is stored, so that no earlier call replaces it. */
-export function noteStored({ id, record: { call = 0 }, dedup, newest }: GuardedTask): void {
-  if (replaces(dedup) && newest !== undefined && newest.call < call) Object.assign(newest, { call, id })
+export function noteStored({ id, dedup, overlap }: GuardedTask): void {
+  if (dedup === null || overlap === undefined) return
+  const { newest, rank } = overlap
+  if ((newest[dedup.mode]?.rank ?? -1) < rank) newest[dedup.mode] = { id, rank }
 }
 
-const replaces = (rule: DedupRule | null): boolean => rule !== null && rule.mode !== 'join' && rule.mode !== 'reject'
+const newestWins = (mode: DedupRule['mode']): boolean => mode === 'replace' || mode === 'debounce'
 
 const hasDelay = ({ attempt, delay, runAt }: TaskRecord): boolean => delay > 0 || (attempt === 0 && runAt > 0)
 

@@ -202,7 +202,8 @@ export interface DedupOptions {
    *   waiting to do so. Cannot be combined with `after`.
    *
    * With `replace` and `debounce`, no attempt of an earlier task with the key starts once the new
-   * task has been added.
+   * task has been added. No call replaces the task of the keeper's later call with the same mode.
+   * If it is stored after that one, its own task is cancelled instead.
    *
    * @defaultValue `'join'`
    */

@@ -39,11 +39,11 @@ const isGuest = ({ place }: { readonly place: Place }): boolean => place.endsWit
 interface BadRun {
   readonly input: number
   readonly isAtGuest: boolean
-  /** Why the runner may be at fault. `row` means that another input has failed since its last success. */
+  /** Why the runner may be at fault. `row` means that another input has failed since a success. */
   readonly suspicion: 'trap' | 'row' | null
 }
 
-/** Returns how many of these runs of one input may cause an extra run, by docs/reference/retries.md. */
+/** Returns how many of these runs of one input may cause an extra run, according to retries.md. */
 function extraRunsAfter(runs: readonly BadRun[], retry: number): number {
   // A failure in a row uses a retry if one is left, except at a guest.
   const withRetry = runs.filter(({ isAtGuest }) => !isAtGuest).slice(0, retry)
@@ -215,7 +215,7 @@ test('exactly the bad items fail, at a cost that the incidents bound', { timeout
 test('a pause costs only the loads of the Web Workers that have ended', () =>
   runJob({ ...SOUND, absence: 'pause', able: [{ place: 'Web Worker', slots: 2 }], duration: 100 }))
 
-// The first guest gets only inputs that the second has refused, so it sees no success after an error.
+// The first guest gets only inputs that the second has refused, so no success follows its errors.
 test('an error that is harmless at one guest may still cost runners at another', () =>
   runJob({
     ...SOUND,

@@ -83,30 +83,22 @@ describe.each(['replace', 'debounce', 'rerun'] as const)('with %s', (mode) => {
     expect(await runs(first, save('last'))).toEqual(['last'])
   })
 
+  test('the last entry of a list wins, although a dependent lets it begin first', async () => {
+    const options = { delay: 5000, dedup: { key: 'k', mode } }
+    const list = [
+      { name: 'send', input: 'report', options: { after: ['new'] } },
+      { name: 'send', input: 'old', options },
+      { name: 'send', input: photo('new'), options: { ...options, id: 'new' } },
+    ]
+    expect(await runs(here.queue.addAll(list))).toEqual(['new', 'report'])
+  })
+
   test('only the last task of a burst runs, although its files are copied first', async () => {
     const sent = await work()
-    delayCopies(20_000, 9000, 1000, 100)
+    delayCopies(4000, 3000, 1000, 100)
     await tabs.until(Promise.all(['a', 'b', 'c', 'last'].map((text) => save(photo(text)))))
     await tabs.until(here.queue.drained())
     expect(sent).toEqual(['last'])
-  })
-
-  test.each([
-    ['0.6', RELEASE_0_6],
-    ['0.7', RELEASE_0_7],
-    ['today', TODAY],
-  ])('an overtaken task is cancelled even after the last one is gone, under a leader of %s', async (_, release) => {
-    const sent = await work(release)
-    delayCopies(20_000)
-    const first = save(photo('first'), { id: 'first' })
-    const last = await tabs.until(save('last', { id: 'last' }), 1000)
-    await tabs.until(last.result().then(() => last.delete()))
-    const ended = first.then((task) => task.result())
-    await expect(tabs.until(ended)).rejects.toThrow('replaced by last')
-    await tabs.until(here.queue.drained())
-    expect(sent).toEqual(['last'])
-    await tabs.pass(600_000, 5000)
-    expect(tabs.held).toBe(0)
   })
 
   test('a later call that fails, or that joins by its id, replaces nothing', async () => {
@@ -148,4 +140,36 @@ test('a burst of duplicates with files runs once beside a worker', async () => {
   )
   await tabs.until(here.queue.drained())
   expect(sent).toEqual(['file'])
+})
+
+test.each([
+  ['replace', '0.6', RELEASE_0_6],
+  ['debounce', '0.7', RELEASE_0_7],
+  ['replace', 'today', TODAY],
+] as const)('with %s, an overtaken task is cancelled even if the last is gone, in %s', async (mode, _, release) => {
+  const sent = await work(release)
+  delayCopies(20_000)
+  const options = { delay: 100, dedup: { key: 'k', mode } }
+  const first = here.queue.add('send', photo('first'), options)
+  const last = await tabs.until(here.queue.add('send', 'last', { ...options, id: 'last' }), 1000)
+  await tabs.until(last.result().then(() => last.delete()))
+  await expect(tabs.until(first.then((task) => task.result()))).rejects.toThrow('replaced by last')
+  await tabs.until(here.queue.drained())
+  expect(sent).toEqual(['last'])
+  await tabs.pass(600_000, 5000)
+  expect(tabs.held).toBe(0)
+})
+
+test('with rerun and no delay, both tasks run, as they do in the order of their calls', async () => {
+  const options = { dedup: { key: 'k', mode: 'rerun' } } as const
+  const calls = [photo('first'), 'last'].map((input) => here.queue.add('send', input, options))
+  expect((await runs(...calls)).sort()).toEqual(['first', 'last'])
+})
+
+test('an overtaken replace still cancels the earlier task if the later call has another mode', async () => {
+  const add = (input: unknown, mode: 'replace' | 'rerun') =>
+    here.queue.add('send', input, { dedup: { key: 'k', mode } })
+  const old = await tabs.until(add('old', 'replace'))
+  await tabs.until(Promise.all([add(photo(), 'replace'), add('last', 'rerun')]))
+  expect(await tabs.until(old.state())).toBe('cancelled')
 })
