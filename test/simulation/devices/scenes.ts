@@ -70,6 +70,7 @@ async function play({ work, visitors }: Scene, release: Release, alone: number):
  * visitor's first item with its transfers, plus the time to detect each silent worker. `bound`
  * adds three pieces of spare copies on the slowest working member's line. A piece cannot be
  * interrupted, so one may precede that item's input, the request for its result, and the receipt.
+ * `bound` also allows for the second item that a new guest receives before its pace is known.
  */
 export async function compare(
   scene: Scene,
@@ -85,5 +86,10 @@ export async function compare(
   const silent = workers.filter(({ fate, role }) => fate === 'sleeping' || (fate === 'closing' && role === 'guest'))
   const aim = 1.15 * alone.took + Math.max(0, ...firstItems) + DETECTION * silent.length
   const slowest = Math.min(...workers.filter(({ role }) => role === 'working').map(({ mbit }) => mbit))
-  return { alone, together, aim, bound: aim + (3 * Math.min(bytes, LIMITS.filePieceBytes)) / (125 * slowest) }
+  const pieces = (3 * Math.min(bytes, LIMITS.filePieceBytes)) / (125 * slowest)
+  // The second item overlaps the first, so it adds only its handler or its result's transfer.
+  const secondItems = workers
+    .filter(({ role }) => role === 'guest' && work.inputBytes > 0)
+    .map(({ speed, mbit }) => Math.max(work.ms / speed, (1.08 * work.resultBytes) / (125 * mbit)))
+  return { alone, together, aim, bound: aim + pieces + Math.max(0, ...secondItems) }
 }

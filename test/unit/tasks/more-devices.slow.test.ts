@@ -49,6 +49,12 @@ test('a guest on a slow line gets no further item that it would return too late'
   expect(together.runs[1]).toBeLessThanOrEqual(2)
 })
 
+test('a new guest on a slow line holds up a short job by at most two results', async () => {
+  const visitors = [1, 8].map((mbit) => ({ ...PHONE, role: 'guest', speed: 0.3, mbit }) as const)
+  const { together } = await check({ work: { items: 12, inputBytes: 30_000, resultBytes: 600_000, ms: 150 }, visitors })
+  expect(together.runs[1]).toBeLessThanOrEqual(2)
+})
+
 test('a guest that vanishes during the extra run of a vanished guest does not hold up the job', async () => {
   const guest = { ...PHONE, role: 'guest', speed: 0.1, fate: 'closing' } as const
   const visitors = [
