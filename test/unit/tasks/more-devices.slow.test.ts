@@ -64,6 +64,21 @@ test('a guest that vanishes during the extra run of a vanished guest does not ho
   await check({ work: { items: 38, inputBytes: 200_000, resultBytes: 600_000, ms: 700 }, visitors })
 })
 
+test.each([
+  [9, 2, 'sleeping'],
+  [9, 2, 'staying'],
+  [36, 1, 'staying'],
+] as const)("a vanished guest's item does not wait for full phones: %i items, %i %s", async (items, count, fate) => {
+  const full = { ...PHONE, space: 0, fate, when: 0.7 }
+  const phones = [
+    { ...full, speed: 0.3, mbit: 1 },
+    { ...full, speed: 0.1, mbit: 50 },
+  ].slice(0, count)
+  const guest = { ...PHONE, role: 'guest', speed: 0.3, mbit: 1, fate: 'closing', when: 0.1 } as const
+  const work = { items, inputBytes: 30_000, resultBytes: 0, ms: 2000 }
+  await check({ work, visitors: [...phones, guest] })
+})
+
 test('an equal device on a fast line nearly halves the time', async () => {
   const { alone, together } = await check({ work: { ...PHOTOS, items: 40 }, visitors: [{ ...PHONE, mbit: 50 }] })
   expect(together.took / alone.took).toBeLessThan(0.6)
