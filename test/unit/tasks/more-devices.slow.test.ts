@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { cases, fc } from '../../fixtures/fast-check.ts'
 import { householdOf, loseAfterAdding } from '../../simulation/devices/after-adding.ts'
-import { expectedOf, LAPTOP } from '../../simulation/devices/household.ts'
+import { expectedOf, Household, LAPTOP } from '../../simulation/devices/household.ts'
 import { compare, SCENE, type Scene } from '../../simulation/devices/scenes.ts'
 import { RELEASE_0_5, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 
@@ -77,6 +77,45 @@ test.each([
   const guest = { ...PHONE, role: 'guest', speed: 0.3, mbit: 1, fate: 'closing', when: 0.1 } as const
   const work = { items, inputBytes: 30_000, resultBytes: 0, ms: 2000 }
   await check({ work, visitors: [...phones, guest] })
+})
+
+const IDLE_LAPTOP = { ...LAPTOP, role: 'idle' } as const
+const FULL_PHONE = { ...IDLE_LAPTOP, space: 0 } as const
+const GUEST = { ...LAPTOP, role: 'guest' } as const
+
+test("a full phone's extra runs leave some for a guest", async () => {
+  const work = { items: 2, inputBytes: 30_000, resultBytes: 0, ms: 10_000 }
+  const household = await Household.open(work, [IDLE_LAPTOP, FULL_PHONE, GUEST, GUEST])
+  const began = household.now
+  const job = await household.map()
+  await household.pass(1000)
+  household.lose(2)
+  await household.pool.until(household.work(1))
+  const { results, lastAt } = await household.read(job)
+  expect(results).toEqual(expectedOf(work))
+  expect(lastAt - began).toBeLessThan(3 * work.ms)
+})
+
+test("full phones that join late do not delay a laptop's next extra run", async () => {
+  const gapsBeside = async (phones: number): Promise<number[]> => {
+    const work = { items: 1, inputBytes: 30_000, resultBytes: 0, ms: 2000 }
+    const household = await Household.open(work, [IDLE_LAPTOP, GUEST, ...Array(phones).fill(FULL_PHONE)])
+    await household.map()
+    await household.pass(800)
+    household.lose(1)
+    const starts: number[] = []
+    const fail = (): never => {
+      starts.push(household.now)
+      throw new Error('The handler fails.')
+    }
+    await household.pool.until(household.queueAt(0).worker({ work: fail }))
+    await household.pass(12_000)
+    for (let at = 2; at < 2 + phones; at++) await household.pool.until(household.work(at))
+    await household.pass(30_000)
+    return starts.slice(1).map((start, at) => Math.round((start - (starts[at] as number)) / 1000))
+  }
+  expect(await gapsBeside(0)).toEqual([1, 2, 4, 8, 16])
+  expect(await gapsBeside(3)).toEqual([1, 2, 4, 8, 16])
 })
 
 test('an equal device on a fast line nearly halves the time', async () => {
