@@ -23,6 +23,7 @@ context = WebKit2.WebContext(
 # Only with this model pages are kept for the back button.
 context.set_cache_model(WebKit2.CacheModel.WEB_BROWSER)
 tabs = {}
+CRASHED = "The page's process has crashed."
 
 
 class Tab:
@@ -34,14 +35,20 @@ class Tab:
         self.view.get_settings().set_enable_write_console_messages_to_stdout(True)
         self.view.connect("load-changed", self.loaded)
         self.view.connect("load-failed", self.failed)
+        self.view.connect("web-process-terminated", self.terminated)
+        self.has_crashed = False
         self.loading = None
         self.window = Gtk.Window()
         self.window.add(self.view)
         self.window.show_all()
 
     def load(self, answer, start):
+        self.has_crashed = False
         self.loading = answer
         start()
+
+    def terminated(self, _, _reason):
+        self.has_crashed = True
 
     def end_loading(self, **outcome):
         if self.loading is not None:
@@ -61,12 +68,18 @@ class Tab:
         self.end_loading(error=f"{uri}: {error.message}")
 
     def run(self, answer, script):
+        def fail(message):
+            answer(error=CRASHED if self.has_crashed else message)
+
         def done(view, result):
             try:
                 answer(value=view.call_async_javascript_function_finish(result).to_string())
             except GLib.Error as error:
-                answer(error=error.message)
+                # WebKit fails the pending scripts of a crashed page before it reports the crash.
+                GLib.idle_add(fail, error.message)
 
+        if self.has_crashed:
+            return answer(error=CRASHED)
         self.view.call_async_javascript_function(script, -1, None, None, None, None, done)
 
 

@@ -42,6 +42,7 @@ export const JOB_FAULTS: Readonly<Record<string, (strike: Strike) => Promise<voi
   'abort transactions': async ({ pool, tab }) => void (await pool.call(tab, 'abortTransactions')),
   async 'kill the network process'({ pool, device }) {
     device.blobLosses++
+    device.networkKilledAt = performance.now()
     if (killFamily(device.browser.pid, 'WebKitNetwork') === 0) pool.failures.push('there is no network process')
   },
 }

@@ -13,6 +13,12 @@ export type Value<N extends Name> = Awaited<ReturnType<Operations[N]>>
 const ALARMS =
   /^\w+ (SetAside|Diverged|WentBackwards|BadPeer|EnsembleMismatch|WorkerFailed|StorageFailed|Ended|Uncaught): /
 
+/**
+ * WebKit sometimes aborts a page's process when the network process dies. A crash within this many
+ * milliseconds of that fault only ends the tab. Any other crash fails the run.
+ */
+const CRASH_FOLLOWS_WITHIN = 10_000
+
 export interface Tab {
   readonly name: string
   readonly device: Device
@@ -27,6 +33,8 @@ export interface Device {
   readonly browser: JobBrowser
   /** How often all Blobs of its pages have died. */
   blobLosses: number
+  /** When its network process was last killed, by `performance.now()`. */
+  networkKilledAt?: number
   readonly tabs: Set<Tab>
 }
 
@@ -148,6 +156,9 @@ export class Pool {
     if (typeof answer !== 'string') return answer as { value: Value<N> }
     if (tab.device.blobLosses > blobLosses && /^(BadArguments: .* cannot be read|Unreadable: )/.test(answer))
       return null
+    const isAfterKill = performance.now() - (tab.device.networkKilledAt ?? -Infinity) < CRASH_FOLLOWS_WITHIN
+    if (!tab.life.isOver && isAfterKill && answer.includes('process has crashed'))
+      await this.abandon(tab.device, tab).close()
     if (!tab.life.isOver && !/^(SessionExpired|ConnectionLoss): /.test(answer))
       this.failures.push(`${tab.name} ${call}: ${answer}`)
     return null
