@@ -14,8 +14,8 @@ const ALARMS =
   /^\w+ (SetAside|Diverged|WentBackwards|BadPeer|EnsembleMismatch|WorkerFailed|StorageFailed|Ended|Uncaught): /
 
 /**
- * WebKit sometimes aborts a page's process when the network process dies. A crash within this many
- * milliseconds of that fault only ends the tab. Any other crash fails the run.
+ * WebKit sometimes aborts a page's process when the network process dies. A crash that a call notices
+ * within this many milliseconds of that fault only ends the tab. Any other crash fails the run.
  */
 const CRASH_FOLLOWS_WITHIN = 10_000
 

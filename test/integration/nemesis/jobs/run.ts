@@ -105,11 +105,12 @@ class JobsRun {
     const writes = async (tab: Tab): Promise<boolean> =>
       tab.isReady && Boolean(await within(PATIENCE_MS, pool.call(tab, 'probe')))
     for (let turn = 0; ; turn++) {
-      for (const tab of device.tabs)
+      for (const tab of device.tabs) {
         if (!(await until(PATIENCE_MS, async () => pool.failures.length > 0 || tab.life.isOver || writes(tab))))
           pool.failures.push(`${tab.name} does not recover`)
-      // This replaces a page that has crashed with the network process.
-      await pool.fill(device)
+        // This replaces a page that has crashed with the network process. The loop visits it too.
+        await pool.fill(device)
+      }
       if (pool.failures.length > 0 || (turn >= names.length && performance.now() >= end)) return
       await sleep(random.int(500, 3000))
       await this.#strikeOnce(device, names[turn] ?? random.pick(names), random, [1000])
