@@ -10,7 +10,19 @@ export interface ErrorData {
   readonly code: ErrorCode
   readonly message: string
   readonly path: string | undefined
+  readonly thrown: ThrownData
 }
+
+/** An error as the worker has thrown it. Not every browser copies a stack between threads. */
+export interface ThrownData {
+  readonly name: string
+  readonly message: string
+  readonly stack: string | undefined
+  readonly cause: ThrownData | undefined
+}
+
+/** The length at which a chain of causes is cut, because it may be a cycle. */
+const CAUSES_MAX = 5
 
 /** The functions of `Service`, as another thread sees them. */
 export type Answering<Service> = {
@@ -37,7 +49,26 @@ async function reply<T>(act: () => Promise<T>): Promise<Reply<T>> {
   }
 }
 
-export function errorData(error: unknown): ErrorData {
-  if (error instanceof KeeperError) return { code: error.code, message: error.message, path: error.path }
-  return { code: 'WorkerFailed', message: `The replica's worker failed: ${String(error)}`, path: undefined }
+export function thrownData(error: unknown, causesLeft: number = CAUSES_MAX): ThrownData {
+  if (!(error instanceof Error)) return { name: 'Error', message: String(error), stack: undefined, cause: undefined }
+  const cause = error.cause === undefined || causesLeft === 0 ? undefined : thrownData(error.cause, causesLeft - 1)
+  return { name: error.name, message: error.message, stack: error.stack, cause }
 }
+
+export function errorData(error: unknown): ErrorData {
+  const thrown = thrownData(error)
+  if (error instanceof KeeperError) return { code: error.code, message: error.message, path: error.path, thrown }
+  return { code: 'WorkerFailed', message: `The replica's worker failed: ${String(error)}`, path: undefined, thrown }
+}
+
+/** Restores an error on the page, with the stack that it had in the worker. */
+export function restoreThrown({ name, message, stack, cause }: ThrownData): Error {
+  const error = new Error(message, cause && { cause: restoreThrown(cause) })
+  error.name = name
+  error.stack = stack ?? `${name}: ${message}`
+  return error
+}
+
+/** Returns the page's `KeeperError` for an error of the worker, which becomes its `cause`. */
+export const restoreError = ({ code, message, path, thrown }: ErrorData): KeeperError =>
+  new KeeperError(code, message, { path, cause: restoreThrown(thrown) })
