@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { THIS_CHECKOUT } from '../test/browser/site.ts'
 import { type Contender, contest } from './contest.ts'
 import { openTabs } from './ensemble.ts'
 import { ratiosOf, tableOf } from './report.ts'
@@ -14,7 +15,7 @@ const ROUNDS = 15
 export async function benchAgainst(): Promise<void> {
   const folder = process.argv[3]
   if (folder === undefined) throw new Error('Name the folder of another checkout: npm run bench -- against DIR')
-  const [ours, theirs] = await Promise.all([openTabs(), openTabs(resolve(folder))])
+  const [ours, theirs] = await Promise.all([openTabs(THIS_CHECKOUT), openTabs(resolve(folder))])
   const contenders: readonly Contender[] = [ours, { ...theirs, name: 'the other checkout' }]
   try {
     const workloads = WORKLOADS.slice(0, 2).map((one) => ({ ...one, warmUpMs: 300, measureMs: 1500 }))

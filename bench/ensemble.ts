@@ -21,11 +21,11 @@ declare global {
 
 /**
  * Opens three tabs of one Chromium, each a voter. The client is a tab whose replica follows. The
- * code is that of `checkout`, by default of this one.
+ * code is built from the sources of `checkout`, or else is this checkout's package.
  */
 export async function openTabs(checkout?: string): Promise<Contender> {
   const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
-  const server = await serve(checkout)
+  const server = await serve(checkout === undefined ? undefined : { top: checkout })
   const context = await launchChromium(profile)
   const stop = async () => {
     await context.close()

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Page } from '@playwright/test'
 import { build, preview } from 'vite'
-import { slimPeer } from '../scripts/slim-peer.ts'
+import { simplePeer } from '../scripts/simple-peer.ts'
 import { workerTexts } from '../scripts/worker-texts.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
 import { withPeakMemory } from './browser-memory.ts'
@@ -38,8 +38,8 @@ export async function benchPhotos(): Promise<void> {
     root: fileURLToPath(new URL('./pages/photos', import.meta.url)),
     configFile: false as const,
     logLevel: 'error' as const,
-    plugins: [workerTexts(), slimPeer()],
-    worker: { format: 'es' as const, plugins: () => [workerTexts(), slimPeer()] },
+    plugins: [workerTexts(), simplePeer()],
+    worker: { format: 'es' as const, plugins: () => [workerTexts(), simplePeer()] },
     build: { outDir: join(folder, 'site'), target: 'es2022' },
   }
   await build(config)

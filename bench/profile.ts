@@ -1,6 +1,7 @@
 import type { CDPSession, Page } from 'puppeteer-core'
 import { AWAKE, type Puppet, Puppets } from '../test/browser/puppets.ts'
 import { serve } from '../test/browser/serve.ts'
+import { THIS_CHECKOUT } from '../test/browser/site.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
 /** What DevTools call a CPU profile. Times are in microseconds. */
@@ -24,7 +25,8 @@ const TASKS = { kind: 'each', count: 64, warmUpMs: 500, measureMs: 3000 } as con
  * work down, so only the shares count.
  */
 export async function benchProfile(): Promise<void> {
-  const server = await serve()
+  // The package's worker is minified, so its profile would have no names.
+  const server = await serve({ top: THIS_CHECKOUT })
   // Hidden pages work like visible ones, as in the other benches.
   const puppets = new Puppets(server.origin, AWAKE)
   await puppets.start()

@@ -21,6 +21,7 @@ export async function buildPage(source: string, outDir: string): Promise<void> {
       target: 'es2022',
       minify: true,
       modulePreload: false,
+      chunkSizeWarningLimit: 1000,
       rolldownOptions: {
         input: join(source, 'src/index.ts'),
         preserveEntrySignatures: 'strict',

@@ -47,7 +47,7 @@ writeFileSync(
   commits,
   `${JSON.stringify({ ...JSON.parse(readFileSync(commits, 'utf8')), [release]: commit }, null, 2)}\n`,
 )
-console.log(`Making the fixtures in test/fixtures/releases/${release}.`)
+console.log(`Making the fixtures of ${release}.`)
 run('npx', ['tsx', 'scripts/previous-build.ts', commit])
 
 console.log('Building and packing.')

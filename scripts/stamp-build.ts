@@ -1,7 +1,6 @@
-import { createHash } from 'node:crypto'
-import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Plugin } from 'rolldown'
+import { hashOf, sourceFiles } from './build-inputs.ts'
 
 /** Replaces the placeholder in the text of src/base/build.ts. */
 export const withBuildId = (source: string, id: string): string => source.replace('+source', `+${id}`)
@@ -11,14 +10,7 @@ export const withBuildId = (source: string, id: string): string => source.replac
  * name on every machine, also without git.
  */
 export function stampBuild(top: string): Plugin {
-  const files = ['src', 'workers'].flatMap((folder) =>
-    readdirSync(join(top, folder), { recursive: true, encoding: 'utf8' })
-      .filter((name) => name.endsWith('.ts'))
-      .map((name) => `${folder}/${name.replaceAll('\\', '/')}`),
-  )
-  const hash = createHash('sha256')
-  for (const file of files.sort()) hash.update(file).update(readFileSync(join(top, file), 'utf8').replaceAll('\r', ''))
-  const id = hash.digest('hex').slice(0, 8)
+  const id = hashOf(top, sourceFiles(top)).slice(0, 8)
   return {
     name: 'tabkeeper:stamp-build',
     transform: (code, path) =>

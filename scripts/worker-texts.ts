@@ -1,7 +1,6 @@
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Plugin, rolldown } from 'rolldown'
-import { slimDependencies } from './slim-dependencies.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 
@@ -30,7 +29,7 @@ export async function bundleWorker(name: string, plugins: readonly Plugin[] = []
     platform: 'browser',
     transform: TARGET,
     optimization: { inlineConst: { mode: 'all', pass: 3 } },
-    plugins: [...plugins, slimDependencies],
+    plugins: [...plugins],
   })
   const { output } = await bundle.generate({
     format: 'es',

@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { build, type InlineConfig, type Plugin, preview } from 'vite'
 import { blocksOf } from '../fixtures/documents.ts'
+import { withShippedLibrary } from '../fixtures/shipped-library.ts'
 import { test as base } from './fixtures.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
@@ -51,9 +52,10 @@ const configOf = (name: string, input: string[]): InlineConfig => ({
 })
 
 async function serveApplications(config: InlineConfig): Promise<string> {
+  const shipped = await withShippedLibrary(config)
   const before = process.env['NODE_ENV']
   process.env['NODE_ENV'] = 'development'
-  await build(config)
+  await build(shipped)
   process.env['NODE_ENV'] = before
   const { httpServer } = await preview(config)
   const address = httpServer.address() as AddressInfo

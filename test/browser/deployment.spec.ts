@@ -1,8 +1,9 @@
 import { SignalServer } from '../../src/node/index.ts'
-import { LATEST_RELEASE, pageOf, RECENT_RELEASES } from '../fixtures/releases/releases.ts'
+import { LATEST_RELEASE, RECENT_RELEASES } from '../fixtures/releases/releases.ts'
 import { removeWebRtc } from './broken-webrtc.ts'
 import { expect, type Page } from './fixtures.ts'
 import { LONG_SESSION, loadRelease, open } from './in-page.ts'
+import { releasedPage } from './released-pages.ts'
 import { HERE, test } from './servers.ts'
 
 const opening = (page: Page) =>
@@ -66,7 +67,7 @@ const runFeatures = (page: Page, name: string) =>
         ...(await (await queue.map('size', [new Blob([new Uint8Array(300_000)])])).result()),
       ]
     },
-    [name, pageOf(LATEST_RELEASE)] as const,
+    [name, releasedPage(LATEST_RELEASE)] as const,
   )
 const USED = ['locked', 'leased', 300_000]
 

@@ -1,14 +1,15 @@
 // Each page here has Web Locks and channels of its own, so it takes over the log of a running page.
 import type { BrowserContext } from '@playwright/test'
-import { pageOf, type Release } from '../fixtures/releases/releases.ts'
+import type { Release } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open } from './in-page.ts'
+import { releasedPage } from './released-pages.ts'
 
 /** The way in which this build fences, or a release. Since 0.6, WebKit fences by a mark. */
 type Owner = 'mark' | 'version' | Release | `${Release} mark`
 
 /**
- * Each of today's owners follows and precedes both of them, 0.5, and its own kind of 0.6 and 0.7.
+ * Each of today's owners follows and precedes both of them, 0.5, and its own kind of 0.6 to 0.8.
  * The founder allows a journal.
  */
 const OWNERS: readonly Owner[] = [
@@ -27,10 +28,14 @@ const OWNERS: readonly Owner[] = [
   'mark',
   '0.7 mark',
   'mark',
+  '0.8 mark',
+  'mark',
   'version',
   '0.6',
   'version',
   '0.7',
+  'version',
+  '0.8',
   'version',
 ]
 
@@ -54,7 +59,7 @@ async function openAs(context: BrowserContext, owner: Owner, realm: number, hasJ
   await page.goto(
     owner === 'mark' || owner === 'version'
       ? '/test/browser/pages/blank.html'
-      : pageOf(owner.replace(' mark', '') as Release),
+      : releasedPage(owner.replace(' mark', '') as Release),
   )
   await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   await open(page, 'fenced')
@@ -108,8 +113,8 @@ for (const hasJournal of [false, true])
         await before.close()
       }
       expect(await childrenOf(page, '/w'), pairing).toEqual(confirmed.toSorted())
-      // Today's logs in WebKit have no journal.
-      if (hasJournal && owner !== 'mark') await untilJournaled(page)
+      // Since 0.8, logs in WebKit have no journal.
+      if (hasJournal && owner !== 'mark' && owner !== '0.8 mark') await untilJournaled(page)
       expect(await create(page, `/w/${realm}`), pairing).toBe('confirmed')
       confirmed.push(`${realm}`)
       before = page

@@ -1,6 +1,7 @@
 import type { Keeper, KeeperOpenOptions } from '../../src/index.ts'
-import { pageOf, type Release } from '../fixtures/releases/releases.ts'
+import type { Release } from '../fixtures/releases/releases.ts'
 import { expect, type Page } from './fixtures.ts'
+import { releasedPage } from './released-pages.ts'
 
 declare global {
   interface Window {
@@ -90,7 +91,7 @@ export async function whenGone(page: Page, path: string): Promise<() => Promise<
 
 /** Navigates a tab to a page whose `window.tabkeeper` is a released build. */
 export async function loadRelease(page: Page, release: Release): Promise<Page> {
-  await page.goto(pageOf(release))
+  await page.goto(releasedPage(release))
   await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   return page
 }

@@ -1,8 +1,8 @@
 import { mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, open } from './in-page.ts'
+import { releasedPage } from './released-pages.ts'
 
 test('a job takes a chosen folder with its paths, and only its unreadable files fail', async ({ tabs }, testInfo) => {
   const folder = testInfo.outputPath('album')
@@ -63,7 +63,7 @@ test('no pack is written while a tab of 0.4 is open, even if it has no worker @s
       await (await window.keeper.queue('q').map('same', files, { id })).result()
     }, name)
   await run('before')
-  const old = await openPage(pageOf('0.4'))
+  const old = await openPage(releasedPage('0.4'))
   await old.waitForFunction(() => 'tabkeeper' in window)
   await open(old, 'mixed')
   expect((await inspect(today)).links).toHaveLength(1)

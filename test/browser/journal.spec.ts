@@ -1,11 +1,12 @@
 import { databaseName } from '../../src/storage/names.ts'
-import { mixedSince, pageOf, RELEASES, type Release } from '../fixtures/releases/releases.ts'
-import { expect, type Page, type Profile, test } from './fixtures.ts'
+import { mixedSince, RELEASES, type Release } from '../fixtures/releases/releases.ts'
+import { expect, type Page, type Profile } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, loadRelease, open, settled } from './in-page.ts'
+import { releasedPage } from './released-pages.ts'
+import { test } from './servers.ts'
 
 /** A journal without records has at most so many bytes. */
 const EMPTY_BYTES = 2
-const FIRST_RELEASE = pageOf('0.1')
 
 /** Makes all existing files look old to the page's workers, which use no journal in its first minute. */
 const ageFiles = (page: Page) =>
@@ -91,10 +92,47 @@ for (const release of RELEASES.slice(RELEASES.indexOf('0.5')))
     expect(await childrenOf(today, '/kept')).toEqual(TWENTY)
   })
 
-for (const [build, path, details] of [
-  ['this build', '/test/browser/pages/blank.html', {}],
-  ...mixedSince('0.5').map(([release, details]) => [release, pageOf(release), details] as const),
-] as const) {
+// Since 0.8, an observer's records have a form of their own.
+for (const release of RELEASES.slice(RELEASES.indexOf('0.8')))
+  test(`the writes in the journal of an observer of ${release} open in the current build`, async ({
+    profile,
+    browsers,
+    servers,
+  }) => {
+    const options = { signaling: [await servers.signal()], secret: 'a secret of 16 bytes or more', voters: 1 as const }
+    const [voter] = (await browsers(1)) as [Page]
+    await open(await loadRelease(voter, release), 'journal', { ...options, keepVote: true })
+    await voter.evaluate(() => window.keeper.create('/kept').then(() => undefined))
+    const openObserver = async (prepare?: (page: Page) => Promise<void>): Promise<Page> => {
+      const page = await loadRelease(((await profile.tabs(1)) as [Page])[0], release)
+      await prepare?.(page)
+      await open(page, 'journal', options)
+      return page
+    }
+    const first = await openObserver()
+    await expect.poll(() => ownJournal(first)).toBe(1)
+    await profile.restart()
+    const observer = await openObserver(ageFiles)
+    const write = async (): Promise<number> => {
+      await observer.evaluate(() => window.keeper.setData('/kept', 'x').then(() => undefined))
+      return ownJournal(observer)
+    }
+    await expect.poll(write, { intervals: [50] }).toBeGreaterThan(EMPTY_BYTES)
+    expect((await inspect(observer)).role).toBe('observing')
+    await writeTwenty(observer)
+    await profile.restart()
+    await voter.close()
+
+    const [today] = (await profile.tabs(1)) as [Page]
+    expect(Math.max(...(await journals(today)))).toBeGreaterThan(EMPTY_BYTES)
+    // The voter is gone, so the recovered tree has only what the observer has stored.
+    await today.evaluate(async (given) => {
+      window.keeper = await window.tabkeeper.Keeper.recover({ ...given, ensemble: 'journal', force: true })
+    }, options)
+    expect(await childrenOf(today, '/kept')).toEqual(TWENTY)
+  })
+
+for (const [build, details] of [['this build', {}], ...mixedSince('0.5')] as const) {
   test(
     `the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`,
     details,
@@ -108,7 +146,7 @@ for (const [build, path, details] of [
         }
       })
       await profile.restart()
-      const alone = await profile.open(path)
+      const alone = await profile.open(build === 'this build' ? '/test/browser/pages/blank.html' : releasedPage(build))
       await alone.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
       await open(alone, 'journal')
       expect(await alone.evaluate(async () => (await window.keeper.exists('/kept'))?.version)).toBe(last)
@@ -125,7 +163,7 @@ test('a page of the first release leaves logs with journals as they are, and not
   await writeTwenty(pages[1] as Page)
   await profile.restart()
 
-  const old = await profile.open(FIRST_RELEASE)
+  const old = await profile.open(releasedPage('0.1'))
   await old.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   const databases = () =>
     old.evaluate(async () =>

@@ -1,7 +1,8 @@
 import type { Keeper } from '../../src/index.ts'
-import { mixedSince, pageOf } from '../fixtures/releases/releases.ts'
+import { mixedSince } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, inspectAll, open, settled } from './in-page.ts'
+import { releasedPage } from './released-pages.ts'
 
 /** Offers to double numbers, and to do what only this page can. */
 const work = (page: Page, own: string) =>
@@ -34,13 +35,11 @@ const results = (page: Page, names: readonly string[]) =>
   }, names)
 
 for (const [release, { tag }] of mixedSince('0.3')) {
-  const path = pageOf(release)
-
   test(`tabs of ${release} and of this one do each other’s tasks, whichever leads`, { tag }, async ({
     openPage,
     tabs,
   }) => {
-    const openPrevious = (): Promise<Page> => previousPage(openPage(path))
+    const openPrevious = (): Promise<Page> => previousPage(openPage(releasedPage(release)))
     const first = await openPrevious()
     await work(first, 'before')
     const [today] = (await tabs(1)) as [Page]
@@ -97,7 +96,7 @@ for (const [release, { tag }] of mixedSince('0.3')) {
 
     // The worker gets it once it has measured its pace, and keeps it when the other tab comes.
     await expect.poll(async () => ((await add(today, 20)) === 40 ? rights() : -1)).toBe(1)
-    const before = await previousPage(openPage(path))
+    const before = await previousPage(openPage(releasedPage(release)))
     await work(before, 'before')
     expect(await rights()).toBe(1)
     expect(await Promise.all([add(today, 200), add(before, 100)])).toEqual([400, 200])
@@ -120,7 +119,7 @@ for (const [release, { tag }] of mixedSince('0.3')) {
   }) => {
     const [leader, writer] = (await tabs(2)) as [Page, Page]
     await open(leader, 'mixed')
-    const old = await previousPage(openPage(path))
+    const old = await previousPage(openPage(releasedPage(release)))
     await open(writer, 'mixed')
     expect(await settled([leader, writer, old])).toBe(0)
     const write = () =>

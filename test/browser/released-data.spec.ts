@@ -4,6 +4,7 @@
 import { mixedSince, RELEASES, type Release } from '../fixtures/releases/releases.ts'
 import { CONTINUED, continueAfter06, storeWith06 } from '../fixtures/releases/stored-by-0.6.ts'
 import { CONTINUED_AFTER_07, continueAfter07, storeWith07 } from '../fixtures/releases/stored-by-0.7.ts'
+import { CONTINUED_AFTER_08, continueAfter08, storeWith08 } from '../fixtures/releases/stored-by-0.8.ts'
 import { connected, overTcp } from '../integration/zookeeper/clients.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, loadRelease, open, settled } from './in-page.ts'
@@ -161,24 +162,25 @@ for (const [release, details] of mixedSince('0.5')) {
     [release, 'today'],
     ['today', release],
   ] as const) {
-    test(`a gateway of ${gatewayBuild} leads a page of ${pageBuild}, and dispatches its tasks`, async ({
-      tabs,
-      servers,
-    }) => {
-      const signal = await servers.signal()
-      const [page] = (await tabs(1)) as [Page]
-      if (pageBuild !== 'today') await loadRelease(page, pageBuild)
-      await open(page, 'app', { signaling: [signal], secret })
-      const args = ['gateway', ...LISTEN, '--data', servers.folder, '--ensemble', 'app', '--signal', signal]
-      await servers.command(gatewayBuild, args, { TABKEEPER_SECRET: secret }).waitFor(GATEWAY_PORT)
-      await expect.poll(async () => (await inspect(page)).role).toBe('observing')
-      const result = await page.evaluate(async () => {
-        const queue = window.keeper.queue('q')
-        await queue.worker({ double: (n: unknown) => 2 * Number(n) })
-        return (await queue.add('double', 21)).result()
-      })
-      expect(result).toBe(42)
-    })
+    test(
+      `a gateway of ${gatewayBuild} leads a page of ${pageBuild}, and dispatches its tasks`,
+      details,
+      async ({ tabs, servers }) => {
+        const signal = await servers.signal()
+        const [page] = (await tabs(1)) as [Page]
+        if (pageBuild !== 'today') await loadRelease(page, pageBuild)
+        await open(page, 'app', { signaling: [signal], secret })
+        const args = ['gateway', ...LISTEN, '--data', servers.folder, '--ensemble', 'app', '--signal', signal]
+        await servers.command(gatewayBuild, args, { TABKEEPER_SECRET: secret }).waitFor(GATEWAY_PORT)
+        await expect.poll(async () => (await inspect(page)).role).toBe('observing')
+        const result = await page.evaluate(async () => {
+          const queue = window.keeper.queue('q')
+          await queue.worker({ double: (n: unknown) => 2 * Number(n) })
+          return (await queue.add('double', 21)).result()
+        })
+        expect(result).toBe(42)
+      },
+    )
   }
 }
 
@@ -307,4 +309,36 @@ test('mapped ids, an incomplete job and a half-deleted job of 0.7 open in the cu
   const [today] = (await profile.tabs(1)) as [Page]
   await open(today, 'app')
   expect(await (await keeperOf(today)).evaluate(continueAfter07)).toEqual(CONTINUED_AFTER_07)
+})
+
+test('the meta of jobs of 0.8, and results in the tree, open in the current build and from the server log', async ({
+  profile,
+  browsers,
+  servers,
+}) => {
+  const server = servers.command('0.8', ['signal', ...LISTEN, '--keep', servers.folder, '--first-start'])
+  const port = await server.waitFor(/introducing pages at \S*127\.0\.0\.1:(\d+)/)
+  const options = { signaling: [`ws://127.0.0.1:${port}/`], secret }
+  const [old] = (await profile.tabs(1)) as [Page]
+  await open(await loadRelease(old, '0.8'), 'app', options)
+  // An invitation moves the vote to the server, which then has every committed write.
+  await old.evaluate(() => window.keeper.invitation())
+  const { replica } = await inspect(old)
+  await expect.poll(async () => (await inspect(old)).voters).not.toContain(replica)
+  await (await keeperOf(old)).evaluate(storeWith08)
+  await profile.restart()
+  server.kill('SIGTERM')
+  await server.exit
+  const args = ['signal', '--listen', `127.0.0.1:${port}`, '--keep', servers.folder]
+  await servers.command('today', args).waitFor(/introducing pages/)
+
+  // The server stores no files, so a new browser can read only results that are in the tree.
+  const [fresh] = (await browsers(1)) as [Page]
+  await open(fresh, 'app', options)
+  expect(await (await keeperOf(fresh)).evaluate(continueAfter08)).toEqual(CONTINUED_AFTER_08)
+  await fresh.evaluate(() => window.keeper.close())
+
+  const [today] = (await profile.tabs(1)) as [Page]
+  await open(today, 'app', options)
+  expect(await (await keeperOf(today)).evaluate(continueAfter08)).toEqual({ ...CONTINUED_AFTER_08, runs: 0 })
 })

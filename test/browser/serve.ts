@@ -1,21 +1,19 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { dirname, extname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { extname, join } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
 import { createServer, type ViteDevServer } from 'vite'
 import { IS_PREBUILT } from '../fixtures/prebuilt.ts'
-import type { Mutant } from '../simulation/mutant.ts'
-import { buildBlankPage, buildGroup, GROUPS, type Site } from './site.ts'
-
-const THIS_CHECKOUT = join(dirname(fileURLToPath(import.meta.url)), '../..')
+import { builtFileAsync } from '../fixtures/releases/built.ts'
+import type { Release } from '../fixtures/releases/releases.ts'
+import { buildBlankPage, buildGroup, GROUPS, type Site, type Sources, THIS_CHECKOUT } from './site.ts'
 
 /**
  * Released builds are served as they are. Vite would add its client, which connects to a fixed port
  * and complains if another run of tests had that port and has ended.
  */
-const RELEASED = /^\/test\/fixtures\/releases\/\d[\w.-]*\/page\/([\w-]+\.js)?$/
+const RELEASED = /^\/releases\/(\d[\w.-]*)\/(page\/(?:[\w-]+\.js)?)$/
 /** The page in the folder of each released build. */
 const RELEASED_PAGE = `<!doctype html>
 <meta charset="utf-8" />
@@ -41,8 +39,8 @@ const SAVED_SITE = join(THIS_CHECKOUT, 'out/test-site')
 
 /** Builds the whole site once, for all stages of a run. */
 export async function saveSite(): Promise<void> {
-  const files = [...(await buildBlankPage(THIS_CHECKOUT))]
-  for (const group of GROUPS) files.push(...(await buildGroup(THIS_CHECKOUT, group)))
+  const files = [...(await buildBlankPage())]
+  for (const group of GROUPS) files.push(...(await buildGroup(group)))
   await writeFile(SAVED_SITE, serialize(new Map(files)))
 }
 
@@ -60,32 +58,34 @@ const serveSources = (top: string): Promise<ViteDevServer> =>
   })
 
 /**
- * Serves the pages of the tests, the benches and the demo, on a port of the system's choice. With a
- * `mutant`, their library is broken on purpose.
+ * Serves the pages of the tests, the benches and the demo, on a port of the system's choice. They run
+ * the package in lib/, unless `sources` is given.
  */
-export async function serve(top = THIS_CHECKOUT, mutant?: Mutant): Promise<Serving> {
-  const isSaved = IS_PREBUILT && top === THIS_CHECKOUT && mutant === undefined
-  const site: Site = isSaved ? deserialize(await readFile(SAVED_SITE)) : await buildBlankPage(top, mutant)
+export async function serve(sources?: Sources): Promise<Serving> {
+  const isSaved = IS_PREBUILT && sources === undefined
+  const site: Site = isSaved ? deserialize(await readFile(SAVED_SITE)) : await buildBlankPage(sources)
   const builds = new Map<readonly string[], Promise<Site>>()
   const builtFile = async (path: string): Promise<string | Uint8Array | undefined> => {
     const group = GROUPS.find((one) => one.includes(path.slice(1)))
     if (group !== undefined && !site.has(path)) {
-      const build = builds.get(group) ?? buildGroup(top, group, mutant)
+      const build = builds.get(group) ?? buildGroup(group, sources)
       builds.set(group, build)
       for (const [name, file] of await build) site.set(name, file)
     }
     return site.get(path)
   }
-  let sources: Promise<ViteDevServer> | null = null
+  let vite: Promise<ViteDevServer> | null = null
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')
     const path = pathname === '/' ? '/index.html' : pathname
-    if (RELEASED.test(path) && path.endsWith('/'))
+    const [, release, name] = RELEASED.exec(path) ?? []
+    const released = name === undefined ? null : await builtFileAsync(release as Release, name)
+    if (released !== null && path.endsWith('/'))
       return void response.writeHead(200, { 'content-type': 'text/html' }).end(RELEASED_PAGE)
-    const body = await (RELEASED.test(path) ? readFile(join(top, path)) : builtFile(path))
+    const body = await (released === null ? builtFile(path) : readFile(released))
     if (body === undefined) {
-      sources ??= serveSources(top)
-      return (await sources).middlewares(request, response)
+      vite ??= serveSources(sources?.top ?? THIS_CHECKOUT)
+      return (await vite).middlewares(request, response)
     }
     const caching = path.startsWith('/assets/') ? 'max-age=31536000, immutable' : 'no-cache'
     const type = TYPES[extname(path)] ?? 'application/octet-stream'
@@ -103,7 +103,7 @@ export async function serve(top = THIS_CHECKOUT, mutant?: Mutant): Promise<Servi
     async close() {
       http.closeAllConnections()
       await new Promise((resolve) => http.close(resolve))
-      await (await sources)?.close()
+      await (await vite)?.close()
     },
   }
 }

@@ -2,9 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { cliOf, type Release } from '../fixtures/releases/releases.ts'
+import { cliOf } from '../fixtures/releases/built.ts'
+import type { Release } from '../fixtures/releases/releases.ts'
 import { Command } from '../unit/node/command.ts'
 import { test as base } from './fixtures.ts'
+import { skipWithoutHistory } from './released-pages.ts'
 
 export const HERE = { host: '127.0.0.1', port: 0 }
 
@@ -33,6 +35,7 @@ export const test = base.extend<{ readonly servers: Servers }>({
           return `ws://127.0.0.1:${server.address.port}/`
         },
         command(release, args, env = {}) {
+          if (release !== 'today') skipWithoutHistory()
           const command = new Command(args, release === 'today' ? { env } : { env, cli: cliOf(release) })
           commands.push(command)
           return command

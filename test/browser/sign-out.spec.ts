@@ -1,9 +1,10 @@
 // `Keeper.forget` has one commit point: whatever interrupts it, the next visitor gets either all of
 // the user's data, while the call has not resolved, or an empty application.
 import type { Dialog } from 'puppeteer-core'
-import { mixedSince, pageOf } from '../fixtures/releases/releases.ts'
+import { mixedSince, RELEASES } from '../fixtures/releases/releases.ts'
 import { expect, test } from './fixtures.ts'
 import { AWAKE, type Puppet, Puppets } from './puppets.ts'
+import { releasedPage } from './released-pages.ts'
 import { LogServer } from './server-vote.ts'
 
 let puppets: Puppets
@@ -191,24 +192,25 @@ test('a page crashes at each stage of signing out', () => disturb(['crash'], STA
 test('a page crashes after the commit point, beside a frozen tab', () =>
   disturb(['freeze', 'crash'], ['removeItem tabkeeper:groups']))
 
-test('a sign-out that 0.7 has committed before a crash is completed by the current build', async () => {
-  const old = await puppets.open()
-  await old.page.goto(puppets.origin + pageOf('0.7'))
-  await old.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
-  const user = await visit(old)
-  await save(old)
-  old.page.once('dialog', () => process.kill(old.pid, 'SIGKILL'))
-  const crashed = new Promise((resolve) => old.page.once('error', resolve))
-  // The call never returns, because its page crashes.
-  signOut(old, 'removeItem tabkeeper:groups').catch(() => undefined)
-  await crashed
-  await old.page.close()
+for (const release of RELEASES.slice(RELEASES.indexOf('0.7')))
+  test(`a sign-out that ${release} has committed before a crash is completed by the current build`, async () => {
+    const old = await puppets.open()
+    await old.page.goto(puppets.origin + releasedPage(release))
+    await old.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
+    const user = await visit(old)
+    await save(old)
+    old.page.once('dialog', () => process.kill(old.pid, 'SIGKILL'))
+    const crashed = new Promise((resolve) => old.page.once('error', resolve))
+    // The call never returns, because its page crashes.
+    signOut(old, 'removeItem tabkeeper:groups').catch(() => undefined)
+    await crashed
+    await old.page.close()
 
-  const tab = await puppets.open()
-  expect(await stored(tab, user.id)).not.toEqual([])
-  await expectEmpty(tab, user, await visit(tab))
-  await untilDeleted(tab, user.id)
-})
+    const tab = await puppets.open()
+    expect(await stored(tab, user.id)).not.toEqual([])
+    await expectEmpty(tab, user, await visit(tab))
+    await untilDeleted(tab, user.id)
+  })
 
 for (const faults of [['crash'], ['freeze'], ['freeze', 'crash']] as const) {
   test(`signing out survives a ${faults.join(' and a ')} at every step @slow`, async () => {
@@ -225,7 +227,7 @@ for (const [release, details] of [['this release', {}], ...mixedSince('0.5')] as
       const frozen = await puppets.open()
       const tab = await puppets.open()
       if (release !== 'this release') {
-        await frozen.page.goto(puppets.origin + pageOf(release))
+        await frozen.page.goto(puppets.origin + releasedPage(release))
         await frozen.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
       }
       const user = await visit(tab, server.url)

@@ -1,8 +1,10 @@
 // Builds the site of the browser tests and benchmarks, so that a page or a Web Worker loads a few
-// files instead of some two hundred modules.
+// files instead of some two hundred modules. The site gets its library from lib/, as an application
+// does.
 import { join } from 'node:path'
-import { build, type Plugin, type Rolldown } from 'vite'
+import { build, type InlineConfig, type Plugin, type Rolldown } from 'vite'
 import { pageChunks } from '../../scripts/page-chunks.ts'
+import { withShippedLibrary } from '../fixtures/shipped-library.ts'
 import { edited, type Mutant } from '../simulation/mutant.ts'
 
 /** Most tests open this page. It is built alone, so that it has the chunks of the package. */
@@ -25,7 +27,7 @@ const PAGES: readonly string[] = [
  * of one group share one copy of the library.
  */
 const MODULE_GROUPS: readonly (readonly string[])[] = [
-  ['src/index.ts', 'src/inspector/index.ts', 'src/testing/index.ts'],
+  ['src/index.ts', 'src/inspector/index.ts', 'src/testing/index.ts', 'src/keeper/inline-worker.ts'],
   [
     ...['guest', 'job', 'mortal', 'photo', 'wasm'].map((name) => `test/browser/pages/${name}-handlers.ts`),
     'test/browser/pages/storage-faults.ts',
@@ -51,15 +53,25 @@ const mutating = ({ name, edits }: Mutant): Plugin => ({
 /** The built pages and their assets, by their paths in the site. */
 export type Site = Map<string, string | Uint8Array>
 
+/** Selects the sources of a checkout instead of this checkout's lib/. */
+export interface Sources {
+  /** The checkout. The default is this one. */
+  readonly top?: string
+  /** Breaks the library on purpose. */
+  readonly mutant?: Mutant
+}
+
+export const THIS_CHECKOUT: string = join(import.meta.dirname, '../..')
+
 async function bundle(
-  top: string,
-  mutant: Mutant | undefined,
+  sources: Sources | undefined,
   input: Rolldown.InputOptions,
   output: Rolldown.OutputOptions = {},
 ): Promise<Site> {
+  const { top = THIS_CHECKOUT, mutant } = sources ?? {}
   const plugins = (): Plugin[] => (mutant === undefined ? [] : [mutating(mutant)])
   const checks = { pluginTimings: false, ineffectiveDynamicImport: false, moduleLevelDirective: false }
-  const built = await build({
+  const config: InlineConfig = {
     root: top,
     configFile: join(top, 'vite.config.ts'),
     base: '/',
@@ -72,25 +84,30 @@ async function bundle(
       minify: false,
       rolldownOptions: { ...input, checks, output: { ...output, comments: false } },
     },
-  })
+  }
+  const built = await build(sources === undefined ? await withShippedLibrary(config) : config)
   if (!('output' in built)) throw new Error('The pages were not built in one go.')
   return new Map(built.output.map((file) => [`/${file.fileName}`, file.type === 'chunk' ? file.code : file.source]))
 }
 
-/** Builds the blank page of the checkout at `top`. A `mutant` breaks its library on purpose. */
-export function buildBlankPage(top: string, mutant?: Mutant): Promise<Site> {
+/** Builds the blank page, whose `window.tabkeeper` is the library. */
+export function buildBlankPage(sources?: Sources): Promise<Site> {
+  const top = sources?.top ?? THIS_CHECKOUT
+  const input = join(top, BLANK)
+  if (sources === undefined) return bundle(sources, { input })
+  // The sources are split into the chunks that the package has.
   const { plugin, fileOf } = pageChunks(top, false)
   const codeSplitting = { includeDependenciesRecursively: false, groups: [{ name: fileOf, debugName: 'page' }] }
-  return bundle(top, mutant, { input: join(top, BLANK), plugins: [plugin] }, { codeSplitting })
+  return bundle(sources, { input, plugins: [plugin] }, { codeSplitting })
 }
 
-/** Does the same for one of GROUPS. */
-export function buildGroup(top: string, group: readonly string[], mutant?: Mutant): Promise<Site> {
-  if (group === PAGES) return bundle(top, mutant, { input: PAGES.map((page) => join(top, page)) })
+/** Builds one of GROUPS. */
+export function buildGroup(group: readonly string[], sources?: Sources): Promise<Site> {
+  const top = sources?.top ?? THIS_CHECKOUT
+  if (group === PAGES) return bundle(sources, { input: PAGES.map((page) => join(top, page)) })
   const input = Object.fromEntries(group.map((path) => [path, join(top, path)]))
   return bundle(
-    top,
-    mutant,
+    sources,
     { input, treeshake: !group.includes(FAULTY_REPLICA), preserveEntrySignatures: 'strict' },
     { entryFileNames: '[name]' },
   )

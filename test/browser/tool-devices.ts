@@ -1,8 +1,8 @@
 // Unusual devices for the tests of the photo converter and the OCR tool.
 import type { JSHandle } from '@playwright/test'
 import type { Keeper } from '../../src/index.ts'
-import { pageOf } from '../fixtures/releases/releases.ts'
 import type { Page } from './fixtures.ts'
+import { releasedPage } from './released-pages.ts'
 
 const STRIPES = 'new ImageData(new Uint8ClampedArray(4 * width * height).map((_, at) => (at % 32) * 8), width)'
 const SCRAMBLERS = {
@@ -27,7 +27,7 @@ export async function scrambleCanvases(page: Page, output: keyof typeof SCRAMBLE
 /** Takes a blank page to the tool's origin, and opens the tool's group with the library of 0.7. */
 export async function openGroupOf07(page: Page, tool: string, name: string): Promise<JSHandle<Keeper>> {
   const testServer = page.url()
-  await page.context().route(`**${pageOf('0.7')}*`, async (route) => {
+  await page.context().route(`**${releasedPage('0.7')}*`, async (route) => {
     const url = new URL(new URL(route.request().url()).pathname, testServer).href
     await route.fulfill({ response: await route.fetch({ url }) })
   })
@@ -39,6 +39,6 @@ export async function openGroupOf07(page: Page, tool: string, name: string): Pro
       const { Keeper }: typeof window.tabkeeper = await import(library)
       return Keeper.openGroup({ name, signaling: [`ws://${location.host}/signal`], onInvitation: () => false })
     },
-    { library: `${pageOf('0.7')}tabkeeper.js`, name },
+    { library: `${releasedPage('0.7')}tabkeeper.js`, name },
   )
 }

@@ -1,8 +1,9 @@
 import { databaseName } from '../../src/storage/names.ts'
 import { CLAIMS_PER_SCHEMA, SCHEMA_VERSION } from '../../src/storage/schema.ts'
-import { mixedSince, pageOf } from '../fixtures/releases/releases.ts'
+import { mixedSince } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspectAll, open, settled } from './in-page.ts'
+import { releasedPage } from './released-pages.ts'
 
 declare global {
   interface Window {
@@ -27,7 +28,7 @@ for (const [release, details] of mixedSince('0.5')) {
       })
       const pages: Page[] = []
       for (const _ of TABS) {
-        const page = await openPage(pageOf(release))
+        const page = await openPage(releasedPage(release))
         await loaded(page)
         await open(page, 'upgrade')
         pages.push(page)

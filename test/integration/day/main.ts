@@ -21,6 +21,7 @@ import { SignalServer } from '../../../src/node/signal/server.ts'
 import { chromiumArgs, findWholeChromium } from '../../browser/chromium.ts'
 import { AWAKE } from '../../browser/puppets.ts'
 import { buildPackage } from '../../fixtures/prebuilt.ts'
+import { HAS_HISTORY, reportSkipped } from '../../fixtures/releases/built.ts'
 import { RELEASES } from '../../fixtures/releases/releases.ts'
 import type { Browser } from '../engines/browser.ts'
 import { ENGINES, launch } from '../engines/engines.ts'
@@ -118,8 +119,12 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   const server =
     vote === 'server' ? await SignalServer.start({ listen, keep: join(folder, 'keep'), firstStart: true }) : null
   const group = server && { signaling: [`ws://127.0.0.1:${server.address.port}`] }
+  const wantsOlderLog = values.stop && engine === undefined && vote === 'tabs'
+  if (wantsOlderLog && !HAS_HISTORY) reportSkipped('the start from a log of 0.7')
+  const hasOlderLog = wantsOlderLog && HAS_HISTORY
   const site = await serveSite(join(folder, 'site'), {
     release,
+    hasOlderLog,
     hasExchange: !values['no-exchange'],
     options: { ensemble: 'day', sessionTimeout, ...group },
     linksNeedMainThread: server !== null || values.engine === 'webkit',
@@ -129,7 +134,6 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   const browser = await (engine?.start(profile) ?? startChromium(profile, seed))
   browser.onlog = log
   try {
-    const hasOlderLog = values.stop && engine === undefined && vote === 'tabs'
     if (hasOlderLog) await within(leaveOlderLog(browser, site.url))
     const user = new User(browser, site.url, seed, values.stop ? 'stopped' : 'frozen', (line) => log(`USER ${line}`))
     const ending = await play(user, vote, hasOlderLog).catch(

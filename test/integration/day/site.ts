@@ -2,7 +2,8 @@ import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { SWITCH_ON } from '../../browser/debug-log.ts'
-import { pageOf, type Release } from '../../fixtures/releases/releases.ts'
+import { builtFile } from '../../fixtures/releases/built.ts'
+import type { Release } from '../../fixtures/releases/releases.ts'
 import { type Site, serveFolder } from '../package/static-server.ts'
 import { application, type Settings } from './page.ts'
 
@@ -20,12 +21,14 @@ export interface SiteOptions extends Omit<Settings, 'library'> {
   /** The default is today's build. */
   readonly release: Release | undefined
   readonly hasExchange: boolean
+  /** If true, the site also has the library of 0.7, which writes that log. */
+  readonly hasOlderLog: boolean
 }
 
 /** Serves `index.html`, which runs the application, and `elsewhere.html`, which has no keeper. */
-export function serveSite(folder: string, { release, hasExchange, ...rest }: SiteOptions): Promise<Site> {
-  cpSync(join(TOP, release ? pageOf(release) : 'lib'), join(folder, 'lib'), { recursive: true })
-  cpSync(join(TOP, pageOf('0.7')), join(folder, '0.7'), { recursive: true })
+export function serveSite(folder: string, { release, hasExchange, hasOlderLog, ...rest }: SiteOptions): Promise<Site> {
+  cpSync(release ? builtFile(release, 'page') : join(TOP, 'lib'), join(folder, 'lib'), { recursive: true })
+  if (hasOlderLog) cpSync(builtFile('0.7', 'page'), join(folder, '0.7'), { recursive: true })
   const settings: Settings = { ...rest, library: release ? './lib/tabkeeper.js' : './lib/index.js' }
   const script = [
     SWITCH_ON,

@@ -5,6 +5,7 @@
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { serve } from '../../browser/serve.ts'
+import { HAS_HISTORY, reportSkipped } from '../../fixtures/releases/built.ts'
 import { MUTANTS } from '../../simulation/mutants.ts'
 import { ENGINES } from '../engines/engines.ts'
 import { HOSTS } from '../servers/hosts.ts'
@@ -53,6 +54,10 @@ if (values.engine !== undefined && !(hasJobs && engine))
 const older = values.older?.split(',')
 if (older && !(hasJobs && !engine && older.every((name) => ['A', 'B', 'G'].includes(name))))
   refuse('--older takes some of A,B,G, and needs --workload jobs without --engine.')
+if (older && !HAS_HISTORY) {
+  reportSkipped('the devices of the latest release')
+  process.exit(0)
+}
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
 if (!(store in HOSTS)) refuse(`--store takes one of: ${Object.keys(HOSTS).join(', ')}`)
@@ -60,7 +65,7 @@ if (names.some((name) => !possible.includes(name))) refuse(`--only takes some of
 if (values.mutant !== undefined && mutant === undefined)
   refuse('--mutant takes a name from test/simulation/mutants.ts.')
 
-const site = await serve(undefined, mutant)
+const site = await serve(mutant && { mutant })
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
   const file = `out/nemesis-${values.workload}-${values.engine ?? store}${older ? `-older-${older.join('')}` : ''}-${seed}.log`

@@ -7,6 +7,7 @@ import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'vite'
 import { type Change, outboxApi } from '../../../examples/outbox/server.ts'
+import { withShippedLibrary } from '../../fixtures/shipped-library.ts'
 
 const EXAMPLES = fileURLToPath(new URL('../../../examples', import.meta.url))
 const TYPES: Readonly<Record<string, string>> = { '.js': 'text/javascript', '.css': 'text/css' }
@@ -16,13 +17,15 @@ const ip = (...commands: string[]): void => void execFileSync('ip', ['-batch', '
 /** Both ends of the link are in this namespace, so it leads nowhere. */
 export const createInterfaces = (): void => ip('link set lo up', 'link add name outbox0 type veth peer name outbox1')
 
-export const buildPage = (outDir: string): Promise<unknown> =>
-  build({
+export async function buildPage(outDir: string): Promise<void> {
+  const config = await withShippedLibrary({
     root: join(EXAMPLES, 'outbox'),
     configFile: join(EXAMPLES, 'vite.config.ts'),
     logLevel: 'error',
     build: { outDir, target: 'es2022' },
   })
+  await build(config)
+}
 
 interface Seen {
   readonly method: string

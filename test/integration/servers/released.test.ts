@@ -5,8 +5,9 @@ import { chmodSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { APPEND } from '../../../src/base/server-log-protocol.ts'
 import { CLI } from '../../fixtures/prebuilt.ts'
+import { builtFile, cliOf, HAS_HISTORY } from '../../fixtures/releases/built.ts'
 import { exampleOf } from '../../fixtures/releases/examples.ts'
-import { cliOf, RELEASES } from '../../fixtures/releases/releases.ts'
+import { RELEASES } from '../../fixtures/releases/releases.ts'
 import { Client, hex, SNAPSHOT } from './client.ts'
 import { healthAt, LevelHost, PostgresHost } from './hosts.ts'
 import { startNginx } from './nginx.ts'
@@ -19,14 +20,14 @@ const announcesIce = async (url: string): Promise<boolean> =>
   'ice' in (await ask(url, hex(), { type: 'ping', links: true }))
 
 // Release 0.4 was the first with all three stores.
-describe.each(RELEASES.slice(RELEASES.indexOf('0.4')))('release %s', (release) => {
-  const releasedCli = [cliOf(release)]
+describe.skipIf(!HAS_HISTORY).each(RELEASES.slice(RELEASES.indexOf('0.4')))('release %s', (release) => {
+  const releasedCli = (): string[] => [cliOf(release)]
   const hasIce = release !== '0.4'
 
   test.each([
-    ['a folder', () => new LevelHost(releasedCli)],
-    ['a database', () => new PostgresHost(1, releasedCli)],
-    ['a Durable Object', () => new WorkerdHost(undefined, `test/fixtures/releases/${release}/cloudflare.js`)],
+    ['a folder', () => new LevelHost(releasedCli())],
+    ['a database', () => new PostgresHost(1, releasedCli())],
+    ['a Durable Object', () => new WorkerdHost(undefined, builtFile(release, 'cloudflare.js'))],
   ])('%s that it has written opens whole', async (_, make) => {
     const host = make()
     onTestFinished(() => host.end())
@@ -55,7 +56,7 @@ describe.each(RELEASES.slice(RELEASES.indexOf('0.4')))('release %s', (release) =
   })
 
   test('one of its processes and a new one share a database', async () => {
-    const host = new PostgresHost(2, releasedCli)
+    const host = new PostgresHost(2, releasedCli())
     onTestFinished(() => host.end())
     await host.start('--first-start')
     await host.programs[1]?.stop('SIGTERM')

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 import { variableOf } from '../../../src/server/limits.ts'
 import type { ServerHost } from './hosts.ts'
@@ -9,7 +9,7 @@ import { freePort, Program } from './process.ts'
 
 /** Later versions need Node 22. It is no dependency, because workerd has some 100 MB. */
 const MINIFLARE = 'miniflare@4.20260426.0'
-const pathOf = (name: string): string => new URL(`../../../${name}`, import.meta.url).pathname
+const pathOf = (name: string): string => resolve(import.meta.dirname, '../../..', name)
 
 function installMiniflare(): string {
   const folder = pathOf(`node_modules/.cache/${MINIFLARE}`)

@@ -8,7 +8,8 @@ import { ClassicLevel } from 'classic-level'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../../src/node/commands.ts'
 import { Gateway, type SignalOptions, SignalServer } from '../../../src/node/index.ts'
-import { cliOf, RELEASES, type Release } from '../../fixtures/releases/releases.ts'
+import { cliOf, HAS_HISTORY } from '../../fixtures/releases/built.ts'
+import { RELEASES, type Release } from '../../fixtures/releases/releases.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { Client, hex, SNAPSHOT } from '../../integration/servers/client.ts'
 import { connected, overTcp } from '../../integration/zookeeper/clients.ts'
@@ -171,8 +172,8 @@ async function compact(path: string): Promise<void> {
   await db.close()
 }
 
-describe.each(RELEASES)('a folder of release %s opens whole, where it is', (release: Release) => {
-  const options = { cli: cliOf(release) }
+describe.skipIf(!HAS_HISTORY).each(RELEASES)('a folder of release %s opens whole, where it is', (release: Release) => {
+  const options = (): { readonly cli: string } => ({ cli: cliOf(release) })
 
   /** Runs `check` on a copy of the folder as it is, and on the folder after a compaction. */
   async function inBothStates(top: string, databases: string[], check: (path: string) => Promise<void>): Promise<void> {
@@ -196,8 +197,8 @@ describe.each(RELEASES)('a folder of release %s opens whole, where it is', (rele
 
   test('of a gateway', async () => {
     const data = folder()
-    const command = start(['gateway', ...LISTEN, '--data', data], options)
-    await writeNode(command, options)
+    const command = start(['gateway', ...LISTEN, '--data', data], options())
+    await writeNode(command, options())
     await kill(command)
     await inBothStates(data, [''], expectNode)
   })
@@ -205,7 +206,7 @@ describe.each(RELEASES)('a folder of release %s opens whole, where it is', (rele
   if (release >= '0.2')
     test('of signal --data', async () => {
       const top = folder()
-      const command = start(['signal', ...LISTEN, '--data', top, '--first-start'], options)
+      const command = start(['signal', ...LISTEN, '--data', top, '--first-start'], options())
       const topic = await found(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
       command.kill('SIGTERM')
       await command.exit
@@ -215,12 +216,12 @@ describe.each(RELEASES)('a folder of release %s opens whole, where it is', (rele
   if (release >= '0.3')
     test('of signal --keep, and of its backup', async () => {
       const [top, backup] = [folder(), folder()]
-      const command = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
+      const command = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options())
       const log = await writeLog(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
       command.kill('SIGTERM')
       await command.exit
       const hasBackup = release >= '0.4'
-      if (hasBackup) expect(await start(['backup', top, backup], options).exit).toEqual([0, null])
+      if (hasBackup) expect(await start(['backup', top, backup], options()).exit).toEqual([0, null])
       for (const path of hasBackup ? [top, backup] : [top])
         await inBothStates(path, ['logs', 'founded'], (keep) => expectLog({ keep }, log))
     })
@@ -228,10 +229,10 @@ describe.each(RELEASES)('a folder of release %s opens whole, where it is', (rele
   if (release >= '0.3')
     test('that a gateway and a signaling server share', async () => {
       const top = folder()
-      const server = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options)
+      const server = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options())
       const log = await writeLog(`ws://127.0.0.1:${await server.waitFor(PORT)}`)
-      const gateway = start(['gateway', ...LISTEN, '--data', top], options)
-      await writeNode(gateway, options)
+      const gateway = start(['gateway', ...LISTEN, '--data', top], options())
+      await writeNode(gateway, options())
       server.kill('SIGTERM')
       await Promise.all([server.exit, kill(gateway)])
       await inBothStates(

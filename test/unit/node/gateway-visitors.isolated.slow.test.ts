@@ -7,7 +7,8 @@ import { DISPATCHER_LOCK } from '../../../src/task-dispatcher/page-dispatcher.ts
 import { LEADERS_DISPATCHER } from '../../../src/task-model/nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { Relay } from '../../browser/relay.ts'
-import { cliOf, RECENT_RELEASES, type Release } from '../../fixtures/releases/releases.ts'
+import { cliOf, HAS_HISTORY, importBuilt } from '../../fixtures/releases/built.ts'
+import { RECENT_RELEASES, type Release } from '../../fixtures/releases/releases.ts'
 import { freePort, tabkeeper } from '../../integration/servers/process.ts'
 import { HERE } from './networked-devices.ts'
 import { closedLater, folder, group } from './node-devices.ts'
@@ -22,10 +23,12 @@ const proxyTo = async (...ports: number[]): Promise<number> =>
   closedLater(await WebSocketProxy.start({ listen: HERE, zookeeper: ports.map((port) => ({ ...HERE, port })) })).address
     .port
 
+const withReleases = test.skipIf(!HAS_HISTORY)
+
 let opened = 0
 async function visit(server: string, release?: Release): Promise<Keeper> {
-  const url = new URL(`../../fixtures/releases/${release}/node.js`, import.meta.url).href
-  const build = release === undefined ? { Keeper, nodeHost } : await import(url)
+  const today = { Keeper, nodeHost }
+  const build = release === undefined ? today : await importBuilt<typeof today>(release, 'node.js')
   return closedLater(await build.Keeper.open({ ensemble: `app-${opened++}`, server, host: await build.nodeHost() }))
 }
 
@@ -97,14 +100,17 @@ async function sessionOf(keeper: Keeper): Promise<unknown> {
   return (await keeper.getData('/mine')).stat.ephemeralOwner
 }
 
-test.each(RECENT_RELEASES)('a client dispatches for the standalone gateway and the proxy of %s', async (release) => {
-  const port = await released(release, 'gateway', '--data', folder())
-  const keeper = await visit(`ws://${at(await released(release, 'proxy', '--zookeeper', at(port)))}`)
-  await runJob(keeper)
-  expect(await keeper.exists(LEADERS_DISPATCHER)).toBeNull()
-})
+withReleases.each(RECENT_RELEASES)(
+  'a client dispatches for the standalone gateway and the proxy of %s',
+  async (release) => {
+    const port = await released(release, 'gateway', '--data', folder())
+    const keeper = await visit(`ws://${at(await released(release, 'proxy', '--zookeeper', at(port)))}`)
+    await runJob(keeper)
+    expect(await keeper.exists(LEADERS_DISPATCHER)).toBeNull()
+  },
+)
 
-test.each(RECENT_RELEASES)("a client of %s works with today's gateway, proxy and clients", async (release) => {
+withReleases.each(RECENT_RELEASES)("a client of %s works with today's gateway, proxy and clients", async (release) => {
   const server = `ws://${at(await proxyTo(await gateway()))}`
   const first = await visit(server, release)
   await runJob(first)
@@ -147,7 +153,7 @@ test('without a file store, errors give advice that works', async () => {
   expect(await (await larger.add('echo', input)).result()).toBe(input)
 })
 
-test('no task expires or starts early when the clock of the dispatching client is set forward', async () => {
+withReleases('no task expires or starts early when the clock of the dispatching client is set forward', async () => {
   const queue = (await visit(at(await released('0.7', 'gateway', '--data', folder())))).queue('mail')
   await queue.worker({ echo })
   const delayed = await queue.add('echo', 1, { delay: HOUR / 2 })

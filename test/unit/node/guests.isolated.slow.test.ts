@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { workFor } from '../../../src/index.ts'
 import { nodeHost, SignalServer } from '../../../src/node/index.ts'
+import { HAS_HISTORY, importBuilt } from '../../fixtures/releases/built.ts'
 import { closedLater, device, group, PATIENCE } from './node-devices.ts'
 
 const ignore = (): void => undefined
@@ -48,11 +49,10 @@ test('a guest names the status with which a signaling server refuses it', async 
   expect(first.message).not.toMatch(/is down|token=old/)
 })
 
-test('a guest of 0.6 is dropped once for a large result, and does the rest', async () => {
+test.skipIf(!HAS_HISTORY)('a guest of 0.6 is dropped once for a large result, and does the rest', async () => {
   vi.stubGlobal('WebSocket', WebSocket)
   onTestFinished(() => void vi.unstubAllGlobals())
-  const path = new URL('../../fixtures/releases/0.6/page/tabkeeper.js', import.meta.url).href
-  const old: { workFor: typeof workFor } = await import(path)
+  const old = await importBuilt<{ workFor: typeof workFor }>('0.6', 'page/tabkeeper.js')
   const { queue, link } = await serving(4)
   const work = vi.fn((n: unknown) => (n === 0 ? new Uint8Array(9000) : n))
   closedLater(await old.workFor(link, { work }, { onNotice: ignore }))

@@ -1,14 +1,17 @@
-import { expect, test } from 'vitest'
+import { test as anyTest, expect } from 'vitest'
 import type { Keeper } from '../../../src/index.ts'
 import type { nodeHost } from '../../../src/node/index.ts'
+import { HAS_HISTORY, importBuilt } from '../../fixtures/releases/built.ts'
 import { RECENT_RELEASES, type Release } from '../../fixtures/releases/releases.ts'
 import { CONTINUED, continueAfter06, storeWith06 } from '../../fixtures/releases/stored-by-0.6.ts'
 import { CONTINUED_AFTER_07, continueAfter07, storeWith07 } from '../../fixtures/releases/stored-by-0.7.ts'
+import { CONTINUED_AFTER_08, continueAfter08, storeWith08 } from '../../fixtures/releases/stored-by-0.8.ts'
 import { closedLater, device, folder, group } from './node-devices.ts'
 
-// The path is not a literal, because the generated file has no types.
+const test = anyTest.skipIf(!HAS_HISTORY)
+
 const load = (release: Release): Promise<{ readonly Keeper: typeof Keeper; readonly nodeHost: typeof nodeHost }> =>
-  import(new URL(`../../fixtures/releases/${release}/node.js`, import.meta.url).href)
+  importBuilt(release, 'node.js')
 
 async function openWith(release: Release, data: string): Promise<Keeper> {
   const released = await load(release)
@@ -29,6 +32,14 @@ test('the folder of a Node member of 0.7 opens with its mapped ids, an incomplet
   expect(await storeWith07(old)).toMatch(/5 results .*deleted/)
   await old.close()
   expect(await continueAfter07(await device({}, { data }))).toEqual(CONTINUED_AFTER_07)
+})
+
+test('the folder of a Node member of 0.8 opens with the meta of its jobs', async () => {
+  const data = folder()
+  const old = await openWith('0.8', data)
+  await storeWith08(old)
+  await old.close()
+  expect(await continueAfter08(await device({}, { data }))).toEqual(CONTINUED_AFTER_08)
 })
 
 test.each(RECENT_RELEASES)('Node members of %s and of today run the files of each other', async (release) => {

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AWAKE, type Page, Puppets } from '../../../browser/puppets.ts'
 import { serve } from '../../../browser/serve.ts'
+import { HAS_HISTORY, reportSkipped } from '../../../fixtures/releases/built.ts'
 import { pageOf } from '../../../fixtures/releases/releases.ts'
 import { HOSTS } from '../../servers/hosts.ts'
 
@@ -148,6 +149,10 @@ export async function runSpace(names: readonly string[] = Object.keys(SCENES)): 
   let failed = 0
   for (const name of names) {
     const scene = SCENES[name] as Scene | DrainScene
+    if ('isFilledBy05' in scene && !HAS_HISTORY) {
+      reportSkipped(`the scene ${name}`)
+      continue
+    }
     const browser = new Puppets(site.origin, AWAKE)
     const server = 'hasServer' in scene ? HOSTS.leveldb() : null
     try {
