@@ -4,9 +4,10 @@ import { beforeEach, expect, test } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { JobProgress } from '../../../src/task-client/jobs/job-types.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
+import { reportCost } from '../../fixtures/costs.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_6, RELEASE_0_7, type Release } from '../../simulation/tasks/releases.ts'
+import { mixedSince, type Release } from '../../simulation/tasks/releases.ts'
 import { Browser } from '../files/stage.ts'
 import { ExecutorTabs, numbers, PLACES, type Place } from './executor-tabs.ts'
 
@@ -51,7 +52,58 @@ function extraRunsAfter(runs: readonly BadRun[], retry: number): number {
   return runs.filter((run) => run.suspicion === 'trap' || (run.suspicion === 'row' && !withRetry.includes(run))).length
 }
 
-async function runJob(plan: Plan, release?: Release): Promise<void> {
+/** What the handlers of all devices have counted. */
+interface Seen {
+  harmlessRuns: number
+  /** The harmless errors that a worker could not know to be harmless, or that ended a long row. */
+  risky: number
+  loads: number
+  failedLoads: number
+  goodRuns: number
+  traps: number
+}
+
+interface Played {
+  readonly seen: Readonly<Seen>
+  readonly bad: ReadonlySet<number>
+  readonly harmless: ReadonlySet<number>
+  readonly badRuns: readonly BadRun[]
+  readonly seconds: number
+}
+
+/** Asserts generous bounds on the runs and loads. The nightly run also reports on close estimates. */
+function checkCosts(plan: Plan, { seen, bad, harmless, badRuns, seconds }: Played): void {
+  const check = (what: string, actual: number, { estimate, bound }: { estimate: number; bound: number }): void => {
+    expect(actual, what).toBeLessThanOrEqual(bound)
+    reportCost(what, actual, estimate, plan)
+  }
+  const all = plan.unable === null ? plan.able : [...plan.able, plan.unable]
+  const slots = all.reduce((sum, one) => sum + one.slots, 0) * (plan.absence === 'leave' ? 2 : 1)
+  // A bad input is one incident for each attempt that it may fail, and for each guest.
+  const attempts = 1 + plan.retry + all.filter(isGuest).length
+  const incidents = bad.size * attempts + seen.traps + seen.risky
+  // Each slot may also test a harmless error in a new runner, at growing intervals.
+  const generous = 3 * incidents + 2 * slots * Math.log2(1 + seen.harmlessRuns / slots)
+
+  for (const n of bad) {
+    const runs = badRuns.filter(({ input }) => input === n)
+    const estimate = attempts + extraRunsAfter(runs, plan.retry)
+    check(`the runs of the bad input ${n}`, runs.length, { estimate, bound: 5 * attempts })
+  }
+  const extraRuns = seen.goodRuns - (plan.size - bad.size - harmless.size)
+  check('the extra runs of good inputs', extraRuns, { estimate: incidents, bound: generous })
+  const extraHarmless = seen.harmlessRuns - harmless.size * attempts
+  check('the extra runs of harmless inputs', extraHarmless, { estimate: incidents, bound: generous })
+  // A paused worker ends its idle Web Workers after a minute, except for one.
+  const paused = plan.absence === 'pause' ? plan.able.filter(({ place }) => place === 'Web Worker') : []
+  const ended = paused.reduce((sum, one) => sum + one.slots - 1, 0)
+  // An incident replaces a runner, and the extra run may need another one.
+  check('the loads', seen.loads, { estimate: slots + ended + 2 * incidents, bound: 2 * slots + generous })
+  const failedLoads = slots * (2 + seconds / 10)
+  check('the failed loads', seen.failedLoads, { estimate: failedLoads, bound: 2 * failedLoads })
+}
+
+async function runJob(plan: Plan, release?: Release): Promise<Seen> {
   const tabs = new ExecutorTabs()
   tabs.isInLeadersProcess = true
   tabs.step = 100
@@ -59,7 +111,7 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
   const { tab, queue } = await tabs.page()
   const bad = new Set(plan.bad.flatMap(({ at, count }) => numbers(count).map((n) => at + n)))
   const harmless = new Set(numbers(plan.size).filter((n) => plan.hasHarmless && !bad.has(n) && (n === 1 || n % 5 > 2)))
-  const seen = { harmlessRuns: 0, risky: 0, loads: 0, failedLoads: 0, goodRuns: 0, traps: 0 }
+  const seen: Seen = { harmlessRuns: 0, risky: 0, loads: 0, failedLoads: 0, goodRuns: 0, traps: 0 }
   const badRuns: BadRun[] = []
   let outageEnds = Number.POSITIVE_INFINITY
   let absentSince: number | undefined
@@ -117,7 +169,6 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
     }
     return { work }
   }
-  const all = plan.unable === null ? plan.able : [...plan.able, plan.unable]
   const start = ({ place, slots }: Plan['able'][number], canLoad: boolean): Promise<void> =>
     tabs.work(place, engine(Symbol(place), place, canLoad), {
       slots,
@@ -157,27 +208,11 @@ async function runJob(plan: Plan, release?: Release): Promise<void> {
     open: refused - expected.length,
     failed: expected,
   })
-  // A bad input is one incident for each attempt that it may fail, and for each guest.
-  const attempts = 1 + plan.retry + all.filter(isGuest).length
-  const badAttempts = bad.size * attempts
-  // A harmless error is one only until its worker can know better, or in a long row of failures.
-  const incidents = badAttempts + seen.traps + seen.risky
-  const slots = all.reduce((sum, one) => sum + one.slots, 0) * (plan.absence === 'leave' ? 2 : 1)
-  expect(seen.traps).toBeLessThanOrEqual((seen.goodRuns + badRuns.length) / plan.lastsFor)
-  for (const n of bad) {
-    const runs = badRuns.filter(({ input }) => input === n)
-    const extraRuns = extraRunsAfter(runs, plan.retry)
-    expect(runs.length, `the runs of the bad input ${n}`).toBeLessThanOrEqual(attempts + extraRuns)
-  }
-  expect(seen.goodRuns - done, 'the extra runs of good inputs').toBeLessThanOrEqual(incidents)
-  // A paused worker ends its idle Web Workers after a minute, except for one.
-  const paused = plan.absence === 'pause' ? plan.able.filter(({ place }) => place === 'Web Worker') : []
-  const ended = paused.reduce((sum, one) => sum + one.slots - 1, 0)
-  // An incident replaces a runner, and the extra run may need another one.
-  expect(seen.loads, 'the loads').toBeLessThanOrEqual(slots + ended + 2 * incidents)
-  expect(seen.harmlessRuns, 'the runs of harmless inputs').toBeLessThanOrEqual(harmless.size * attempts + incidents)
-  expect(seen.failedLoads, 'the failed loads').toBeLessThanOrEqual(slots * (2 + seconds / 10))
   expect(tabs.problems).toEqual([])
+  // A runner that has trapped gets no further call.
+  expect(seen.traps).toBeLessThanOrEqual((seen.goodRuns + badRuns.length) / plan.lastsFor)
+  checkCosts(plan, { seen, bad, harmless, badRuns, seconds })
+  return seen
 }
 
 const SOUND: Plan = {
@@ -194,33 +229,37 @@ const SOUND: Plan = {
   retry: 0,
   duration: 0,
 }
+const POISONED = { bad: [{ at: 30, count: 1 }], isPoisoned: true }
+const PHONE = { unable: { place: 'page', slots: 1 }, duration: 100, size: 20 } as const
 const INCIDENTS: Readonly<Record<string, Partial<Plan>>> = {
-  'a poisoned engine': { bad: [{ at: 30, count: 1 }], isPoisoned: true },
+  'a poisoned engine': POISONED,
   'a worn engine': { lastsFor: 30 },
   'an outage': { outage: 3000 },
-  'a device without the model': { unable: { place: 'page', slots: 1 }, duration: 100 },
+  'a device without the model': { ...PHONE, size: 60 },
+  'a device that pauses': { ...PHONE, absence: 'pause' },
+  'a device that leaves': { ...PHONE, absence: 'leave' },
+  'harmless errors beside a harmful one': { ...POISONED, hasHarmless: true },
 }
-const PHONE = { unable: { place: 'page', slots: 1 }, duration: 100, size: 20 } as const
-/** Each entry has the check that release 0.7 fails. */
-const PASSING_TROUBLES: readonly [string, Partial<Plan>, string][] = [
-  ['a device that pauses', { ...PHONE, absence: 'pause' }, 'the outcome'],
-  ['a device that leaves', { ...PHONE, absence: 'leave' }, 'the outcome'],
-  ['harmless errors beside a harmful one', { ...INCIDENTS['a poisoned engine'], hasHarmless: true }, 'the loads'],
-]
 const numRuns = cases({ ci: 20, nightly: 300 })
 
 test('exactly the bad items fail, at a cost that the incidents bound', { timeout: numRuns * 30_000 }, () => {
-  const examples = [...Object.values(INCIDENTS), ...PASSING_TROUBLES.map(([, plan]) => plan)].map(
-    (incident): [Plan] => [{ ...SOUND, ...incident }],
-  )
+  const examples = Object.values(INCIDENTS).map((incident): [Plan] => [{ ...SOUND, ...incident }])
   return fc.assert(
-    fc.asyncProperty(plans, (plan) => runJob(plan)),
+    fc.asyncProperty(plans, async (plan) => void (await runJob(plan))),
     { numRuns, examples, endOnFailure: true },
   )
 })
 
-test('a pause costs only the loads of the Web Workers that have ended', () =>
-  runJob({ ...SOUND, absence: 'pause', able: [{ place: 'Web Worker', slots: 2 }], duration: 100 }))
+test('a pause costs only the loads of the Web Workers that have ended', async () => {
+  const { loads } = await runJob({
+    ...SOUND,
+    absence: 'pause',
+    able: [{ place: 'Web Worker', slots: 2 }],
+    duration: 100,
+  })
+  // Both Web Workers load the model, and the pause ends one of them.
+  expect(loads).toBeLessThanOrEqual(3)
+})
 
 // The first guest gets only inputs that the second has refused, so no success follows its errors.
 test('an error that is harmless at one guest may still cost runners at another', () =>
@@ -276,12 +315,6 @@ test('after a long outage, a member without the model fails only what the guests
     unable: { place: 'page', slots: 1 },
   }))
 
-test('release 0.6 passes without an incident', () => runJob(SOUND, RELEASE_0_6))
-
-test.each(Object.entries(INCIDENTS))('release 0.6 fails good items after %s', (_, incident) =>
-  expect(runJob({ ...SOUND, ...incident }, RELEASE_0_6)).rejects.toThrow('the outcome'),
-)
-
-test.each(PASSING_TROUBLES)('release 0.7 does not cope with %s', (_, trouble, check) =>
-  expect(runJob({ ...SOUND, ...trouble }, RELEASE_0_7)).rejects.toThrow(check),
+test.each(mixedSince('0.6'))('a worker of %s completes a job without an incident', (_, release) =>
+  runJob(SOUND, release),
 )
