@@ -5,7 +5,7 @@ import { Client } from '../src/client/client.ts'
 import { Gateway } from '../src/node/gateway/gateway.ts'
 import { nodeClock } from '../src/node/gateway/node-platform.ts'
 import { connectTcp } from '../src/node/net/tcp-pipe.ts'
-import { HOST } from './free-ports.ts'
+import { HOST } from '../test/fixtures/free-ports.ts'
 import { machine } from './report.ts'
 
 const MB = 1_000_000

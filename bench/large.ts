@@ -8,7 +8,7 @@ import type { BrowserContext, Page } from '@playwright/test'
 import { launchChromium } from '../test/browser/chromium.ts'
 import { cpuOfBrowser } from '../test/browser/process-cost.ts'
 import { serve } from '../test/browser/serve.ts'
-import { withPeakMemory } from './browser-memory.ts'
+import { withPeakMemory } from '../test/fixtures/browser-memory.ts'
 import { machine } from './report.ts'
 
 const JOBS = {

@@ -7,7 +7,7 @@ import { build, preview } from 'vite'
 import { simplePeer } from '../scripts/simple-peer.ts'
 import { workerTexts } from '../scripts/worker-texts.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
-import { withPeakMemory } from './browser-memory.ts'
+import { withPeakMemory } from '../test/fixtures/browser-memory.ts'
 import type { Conversion, PhotosPage } from './pages/photos/page.ts'
 import { machine, median } from './report.ts'
 

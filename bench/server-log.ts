@@ -9,7 +9,7 @@ import { TIMES } from '../src/base/limits.ts'
 import { SealedLog } from '../src/member/server-log/sealed-log.ts'
 import { deriveSecretKeys } from '../src/signaling/secret-keys.ts'
 import { costOf } from '../test/browser/process-cost.ts'
-import { endProcess } from './end-process.ts'
+import { endProcess } from '../test/fixtures/end-process.ts'
 import { machine } from './report.ts'
 
 const ENSEMBLES = 1000

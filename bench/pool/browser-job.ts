@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Tab } from '../../test/integration/devices/device.ts'
+import type { Job, JobResult } from '../../test/simulation/virtual-pool/virtual-job.ts'
 import { SETTLED_AFTER } from '../workload.ts'
 import { withBrowserPool } from './browser-pool.ts'
-import type { Job, JobResult } from './virtual-job.ts'
 
 type BrowserJob = Pick<Job, 'devices' | 'roundTrip' | 'tasks' | 'ms'>
 type BrowserResult = Pick<JobResult, 'ideal' | 'took' | 'extraRuns'>

@@ -1,8 +1,15 @@
 import type { Tab } from '../../test/integration/devices/device.ts'
 import type { Network } from '../../test/integration/devices/network.ts'
+import {
+  idealOf,
+  PHOTO_BYTES,
+  PHOTO_MS,
+  type PhotoJob,
+  type PhotoResult,
+  RESULT_BYTES,
+} from '../../test/simulation/virtual-pool/photo-job.ts'
 import { type CpuUse, measureCpu } from './browser-cpu.ts'
 import { startWrites } from './browser-writes.ts'
-import { idealOf, PHOTO_BYTES, PHOTO_MS, type PhotoJob, type PhotoResult, RESULT_BYTES } from './photo-job.ts'
 
 export interface BrowserPhotoResult extends PhotoResult {
   /** The 95th percentile of small writes on the device where it is highest, in milliseconds. */

@@ -3,13 +3,13 @@ import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Tab } from '../../test/integration/devices/device.ts'
 import { missing } from '../../test/integration/devices/requirements.ts'
+import type { PhotoJob, PhotoResult } from '../../test/simulation/virtual-pool/photo-job.ts'
+import { runVirtualModel, runVirtualPhotos } from '../../test/simulation/virtual-pool/virtual-files.ts'
 import { machine } from '../report.ts'
 import { cpuLine } from './browser-cpu.ts'
 import { runBrowserPhotos } from './browser-photos.ts'
 import { withBrowserPool } from './browser-pool.ts'
 import { startWrites } from './browser-writes.ts'
-import type { PhotoJob, PhotoResult } from './photo-job.ts'
-import { runVirtualModel, runVirtualPhotos } from './virtual-files.ts'
 
 const LINE = { roundTrip: 80, mbit: 20 }
 /** At the full rate, four browsers and the emulated network would saturate two cores. */

@@ -1,11 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
 import { missing } from '../../test/integration/devices/requirements.ts'
+import { type JobResult, runVirtualJob } from '../../test/simulation/virtual-pool/virtual-job.ts'
+import { type Row, titleOf, VIRTUAL_JOBS } from '../../test/simulation/virtual-pool/virtual-rows.ts'
 import { machine } from '../report.ts'
 import { runBrowserJobs } from './browser-job.ts'
 import { printScenes } from './print-scenes.ts'
-import { type JobResult, runVirtualJob } from './virtual-job.ts'
-import { type Row, titleOf, VIRTUAL_JOBS } from './virtual-rows.ts'
 
 const BROWSER_JOB = { devices: 4, roundTrip: 80, ms: 100, tasks: 240, floor: 0.8 }
 const ROUNDS = 3

@@ -1,5 +1,5 @@
-import { SCENES } from './scene-rows.ts'
-import { type OnRun, runScene } from './virtual-scene.ts'
+import { SCENES } from '../../test/simulation/virtual-pool/scene-rows.ts'
+import { type OnRun, runScene } from '../../test/simulation/virtual-pool/virtual-scene.ts'
 
 const seconds = (ms: number, digits = 1): string => (ms / 1000).toFixed(digits)
 const ratio = (a: number, b: number): string => (b > 0 && Number.isFinite(b) ? (a / b).toFixed(2) : '-')

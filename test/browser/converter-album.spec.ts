@@ -3,7 +3,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import sharp from 'sharp'
-import { withPeakMemory } from '../../bench/browser-memory.ts'
+import { withPeakMemory } from '../fixtures/browser-memory.ts'
 import { test } from './applications.ts'
 import { launchChromium } from './chromium.ts'
 import { downloadStreamed, linkFrom } from './converter.ts'

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePorts } from '../../../bench/free-ports.ts'
+import { freePorts } from '../../fixtures/free-ports.ts'
 import { angular } from './angular.ts'
 import { page } from './app.ts'
 import { ofGuide } from './guide.ts'

@@ -2,7 +2,7 @@ import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { CLI } from '../../fixtures/prebuilt.ts'
 
-export { freePort } from '../../../bench/free-ports.ts'
+export { freePort } from '../../fixtures/free-ports.ts'
 
 const running = new Set<Program>()
 process.on('exit', () => {

@@ -2,10 +2,10 @@ import { deepEqual, equal, ok } from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startThreeServers } from '../../../bench/zookeeper.ts'
 import type { Keeper } from '../../../src/index.ts'
 import { builtPackage } from '../../fixtures/prebuilt.ts'
 import type { Report } from '../../fixtures/report.ts'
+import { startThreeServers } from '../../fixtures/zookeeper-servers.ts'
 
 const TASKS = 1000
 const PATIENCE_MS = 120_000

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { runVirtualModel, runVirtualPhotos } from '../../../bench/pool/virtual-files.ts'
+import { runVirtualModel, runVirtualPhotos } from '../../simulation/virtual-pool/virtual-files.ts'
 
 const LINE = { roundTrip: 80, mbit: 20 }
 

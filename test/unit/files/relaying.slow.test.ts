@@ -1,13 +1,13 @@
 // Which browsers send a file that others fetch, on modelled lines in virtual time.
 import { expect, it } from 'vitest'
-import { timeOnLine } from '../../../bench/pool/photo-job.ts'
-import { type DeviceKit, VirtualPool } from '../../../bench/pool/virtual-pool.ts'
-import { zeros } from '../../../bench/pool/zero-files.ts'
 import type { FileKeeper, OpenOptions } from '../../../src/files/api.ts'
 import { FILES } from '../../../src/files/records.ts'
 import { Upload } from '../../../src/files/upload.ts'
 import { childrenOf } from '../../../src/recipes/nodes.ts'
 import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
+import { timeOnLine } from '../../simulation/virtual-pool/photo-job.ts'
+import { type DeviceKit, VirtualPool } from '../../simulation/virtual-pool/virtual-pool.ts'
+import { zeros } from '../../simulation/virtual-pool/zero-files.ts'
 
 const BYTES = 20e6
 const MBIT = 20

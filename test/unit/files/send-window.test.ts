@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { Device, dataChannel } from '../../../bench/pool/device.ts'
 import { SendWindow } from '../../../src/files/send-window.ts'
 import { FrameSender, Uplink } from '../../../src/files/uplink.ts'
 import { rtcByteChannel } from '../../../src/transport/rtc-byte-channel.ts'
+import { Device, dataChannel } from '../../simulation/virtual-pool/device.ts'
 import { World } from '../../simulation/world.ts'
 
 const KIB = 1024

@@ -1,12 +1,12 @@
 // How spare copies and fetches share the uplink of their origin, in virtual time.
 import { expect, it } from 'vitest'
-import { timeOnLine } from '../../../bench/pool/photo-job.ts'
-import { VirtualPool } from '../../../bench/pool/virtual-pool.ts'
-import { zeros } from '../../../bench/pool/zero-files.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
 import type { FileKeeper, FileRef } from '../../../src/files/api.ts'
 import { FILES } from '../../../src/files/records.ts'
 import { Upload } from '../../../src/files/upload.ts'
+import { timeOnLine } from '../../simulation/virtual-pool/photo-job.ts'
+import { VirtualPool } from '../../simulation/virtual-pool/virtual-pool.ts'
+import { zeros } from '../../simulation/virtual-pool/zero-files.ts'
 
 const PIECE = LIMITS.filePieceBytes
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { Device, dataChannel } from '../../../bench/pool/device.ts'
 import { FrameSender, Uplink } from '../../../src/files/uplink.ts'
 import { Assembler } from '../../../src/transport/framing.ts'
 import { rtcByteChannel } from '../../../src/transport/rtc-byte-channel.ts'
+import { Device, dataChannel } from '../../simulation/virtual-pool/device.ts'
 import { World } from '../../simulation/world.ts'
 
 const PIECE = 512 * 1024

@@ -1,9 +1,9 @@
 // Virtual time does not depend on the machine, so each row of the pool benchmark has a floor.
 import { setMaxListeners } from 'node:events'
 import { expect, test } from 'vitest'
-import { runVirtualJob } from '../../../bench/pool/virtual-job.ts'
-import { titleOf, VIRTUAL_JOBS } from '../../../bench/pool/virtual-rows.ts'
 import { cases } from '../../fixtures/fast-check.ts'
+import { runVirtualJob } from '../../simulation/virtual-pool/virtual-job.ts'
+import { titleOf, VIRTUAL_JOBS } from '../../simulation/virtual-pool/virtual-rows.ts'
 
 // The tasks of a batch share their signals, and Node would warn of each.
 setMaxListeners(0)

@@ -1,9 +1,9 @@
 // Virtual time does not depend on the machine, so each job with files has a bound. CI runs a third of
 // the items, and the nightly run all of them.
 import { expect, test } from 'vitest'
-import { SCENES } from '../../../bench/pool/scene-rows.ts'
-import { runScene } from '../../../bench/pool/virtual-scene.ts'
 import { cases } from '../../fixtures/fast-check.ts'
+import { SCENES } from '../../simulation/virtual-pool/scene-rows.ts'
+import { runScene } from '../../simulation/virtual-pool/virtual-scene.ts'
 
 /**
  * The most time as a multiple of the limit, mostly about 0.03 above the measured one. The first transfer

@@ -1,13 +1,13 @@
 // A worker fetches a task's files before it takes a slot, and a wrong guess is repaired.
 import { describe, expect, test } from 'vitest'
-import { Device } from '../../../bench/pool/device.ts'
-import { addGuests } from '../../../bench/pool/virtual-guests.ts'
-import type { VirtualTab } from '../../../bench/pool/virtual-pool.ts'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import type { AddOptions, TaskContext, WorkerOptions } from '../../../src/task-model/task-types.ts'
 import { Household, LAPTOP, type Participant } from '../../simulation/devices/household.ts'
 import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
+import { Device } from '../../simulation/virtual-pool/device.ts'
+import { addGuests } from '../../simulation/virtual-pool/virtual-guests.ts'
+import type { VirtualTab } from '../../simulation/virtual-pool/virtual-pool.ts'
 
 interface Input {
   readonly ms: number

@@ -1,4 +1,4 @@
-import type { Owner, World } from '../../test/simulation/world.ts'
+import type { Owner, World } from '../world.ts'
 
 /** IP, UDP, DTLS and SCTP add so many bytes to each packet of at most PAYLOAD_BYTES. */
 const HEADER_BYTES = 93

@@ -1,5 +1,5 @@
-import type { AnyTasks } from '../../src/task-model/task-types.ts'
-import { TaskQueue } from '../../src/tasks/task-queue.ts'
+import type { AnyTasks } from '../../../src/task-model/task-types.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import {
   idealOf,
   PHOTO_BYTES,

@@ -1,9 +1,9 @@
 // Runs a job with files on unequal devices in virtual time, and computes its physical limit.
 import { setMaxListeners } from 'node:events'
-import { type FileStore, noRoom } from '../../src/files/store.ts'
-import type { AnyTasks, TaskContext } from '../../src/task-model/task-types.ts'
-import type { TaskQueue } from '../../src/tasks/task-queue.ts'
-import { type Release, TODAY } from '../../test/simulation/tasks/releases.ts'
+import { type FileStore, noRoom } from '../../../src/files/store.ts'
+import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
+import type { TaskQueue } from '../../../src/tasks/task-queue.ts'
+import { type Release, TODAY } from '../tasks/releases.ts'
 import { Device } from './device.ts'
 import { timeOnLine } from './photo-job.ts'
 import { addGuests } from './virtual-guests.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { middle, percentile, type Result, ratiosOf, tableOf } from '../../bench/report.ts'
-import { type Sample, WORKLOADS, type Workload } from '../../bench/workload.ts'
+import { middle, percentile, type Result, ratiosOf, tableOf } from './report.ts'
+import { type Sample, WORKLOADS, type Workload } from './workload.ts'
 
 const workload = WORKLOADS[0] as Workload
 const sample = (opsPerSecond: number): Sample => ({ opsPerSecond, latencies: [1, 2, 3, 4], calls: 0 })

@@ -1,5 +1,5 @@
 // The jobs with files that the pool benchmark runs in virtual time.
-import { RELEASE_0_5, RELEASE_0_6 } from '../../test/simulation/tasks/releases.ts'
+import { RELEASE_0_5, RELEASE_0_6 } from '../tasks/releases.ts'
 import { PHOTO_BYTES, PHOTO_MS, RESULT_BYTES } from './photo-job.ts'
 import type { Participant, Scene } from './virtual-scene.ts'
 

@@ -1,7 +1,7 @@
 // Files in virtual time have only zeros, so that stores need no memory.
 import { crc32 } from 'node:zlib'
-import { type Hash, pieceSpan } from '../../src/files/pieces.ts'
-import type { FileStore } from '../../src/files/store.ts'
+import { type Hash, pieceSpan } from '../../../src/files/pieces.ts'
+import type { FileStore } from '../../../src/files/store.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 

@@ -1,5 +1,5 @@
-import type { TaskContext, TaskType } from '../../src/task-model/task-types.ts'
-import { TaskQueue } from '../../src/tasks/task-queue.ts'
+import type { TaskContext, TaskType } from '../../../src/task-model/task-types.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import type { Device } from './device.ts'
 import { addGuests } from './virtual-guests.ts'
 import { type PoolShape, VirtualPool } from './virtual-pool.ts'
