@@ -1,3 +1,4 @@
+# This workflow has been checked with actionlint, but it has never run on GitHub.
 name: CI
 
 on:
@@ -19,58 +20,108 @@ env:
   TIER: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'nightly' || 'ci' }}
 
 jobs:
+  # scripts/stages/jobs.ts derives the jobs from the table of stages.
   plan:
     runs-on: ubuntu-latest
+    timeout-minutes: 5
     outputs:
-      stages: ${{ steps.list.outputs.stages }}
+      jobs: ${{ steps.list.outputs.jobs }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
-      - run: npm ci --ignore-scripts --no-audit --no-fund
-      # The short simulations of CI share one job.
+          node-version: 24
       - id: list
-        shell: bash
         run: |
-          stages=$(npm run --silent "test:$TIER" -- --list |
-            jq -c 'if env.TIER == "ci" then map(sub("^sim-.*"; "sim")) | unique else . end')
-          echo "stages=$stages" >> "$GITHUB_OUTPUT"
+          node --input-type=module >> "$GITHUB_OUTPUT" <<'END'
+          import { jobsOf } from './scripts/stages/jobs.ts'
+          console.log(`jobs=${JSON.stringify(jobsOf(process.env.TIER))}`)
+          END
 
-  test:
+  stages:
+    name: ${{ matrix.name }}
     needs: plan
     strategy:
       fail-fast: false
       matrix:
-        stage: ${{ fromJSON(needs.plan.outputs.stages) }}
+        include: ${{ fromJSON(needs.plan.outputs.jobs) }}
     runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # .ci/install needs root, and the tests of devices create network namespaces.
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 60 || 360 }}
+    # .ci/install needs root and Debian's packages.
     container:
       image: node:20-bookworm
-      options: --init --shm-size 2g --privileged
+      options: --init --shm-size 2g ${{ matrix.isPrivileged && '--privileged' || '' }}
+    defaults:
+      run:
+        shell: bash
     steps:
+      # Old releases are built from the history.
       - uses: actions/checkout@v4
         with:
+          fetch-depth: 0
           persist-credentials: false
       - name: Let git read the checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/install
-      - if: matrix.stage == 'package-node-24'
+      - uses: actions/cache@v4
+        with:
+          path: .cache/releases
+          key: releases-${{ matrix.name }}-${{ hashFiles('test/fixtures/releases/commits.json', 'scripts/previous-build.ts') }}
+      # One stage gets the folder of Node 24. All others stay on Node 20.
+      - if: matrix.needsNode24
         uses: actions/setup-node@v4
         with:
           node-version: 24
-      - if: matrix.stage == 'package-node-24'
+      - if: matrix.needsNode24
         run: echo "TABKEEPER_NODE_24=$(dirname "$(command -v node)")" >> "$GITHUB_ENV"
-      - run: npm run "test:$TIER" -- "$STAGE"
+      - if: matrix.needsNode24
+        uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - name: Install ${{ matrix.groups }}
+        run: xargs .ci/install <<< "$PACKAGE_GROUPS"
         env:
-          STAGE: ${{ matrix.stage }}
+          PACKAGE_GROUPS: ${{ matrix.groups }}
+      - name: Run the stages
+        run: xargs npm run "test:$TIER" -- <<< "$STAGES"
+        env:
+          STAGES: ${{ matrix.stages }}
           TABKEEPER_CHROMIUM: npm
-      - name: Keep the logs of the stage
+          # npm has built the package while installing.
+          TESTS_PACKAGE_BUILT: "1"
+      - name: Report the costs that exceed their estimates
+        if: ${{ !cancelled() && env.TIER == 'nightly' && matrix.name == 'unit' }}
+        run: sed -n 's/^COST /- /p' out/unit.log >> "$GITHUB_STEP_SUMMARY"
+      - name: Keep the logs
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.stage }}
+          name: logs-${{ matrix.name }}
+          path: out/**/*.log
+
+  # Each of these runners has Chrome, so `npm test` needs only npm's packages.
+  npm-test:
+    name: npm test (${{ matrix.os }}, Node 24)
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, windows-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm test
+      - name: Keep the logs
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.os }}
           path: out/**/*.log

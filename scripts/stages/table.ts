@@ -2,6 +2,20 @@
 // of this table, so short ones come last, where they even out the lanes.
 import type { Runner } from './reports.ts'
 
+/** A group of Debian packages that `.ci/install` knows, or a second version of Node. */
+export type Need =
+  | 'chromium'
+  | 'firefox'
+  | 'webkit'
+  | 'network'
+  | 'turn'
+  | 'postgres'
+  | 'zookeeper'
+  | 'poppler'
+  | 'systemd'
+  | 'unshare'
+  | 'node-24'
+
 export interface Stage {
   readonly name: string
   /** `test:ci` also runs the tier `test`. */
@@ -17,6 +31,8 @@ export interface Stage {
    * An `alone` stage runs when all others have ended.
    */
   readonly lane?: 'all-cores' | 'background' | 'alone'
+  /** What the stage needs besides npm's packages. jobs.ts derives the workflow's jobs from this. */
+  readonly needs?: readonly Need[]
 }
 
 type Work = Omit<Stage, 'name' | 'tier'>
@@ -24,6 +40,7 @@ type Work = Omit<Stage, 'name' | 'tier'>
 const npm = (script: string, ...args: string[]): Work => ({
   command: ['npm', 'run', '--silent', script, '--', ...args],
 })
+const needing = (needs: readonly Need[], work: Work): Work => ({ ...work, needs: [...(work.needs ?? []), ...needs] })
 const npx = (...args: string[]): Work => ({ command: ['npx', ...args] })
 const vitest = (...args: string[]): Work => ({ ...npx('vitest', 'run', ...args), runner: 'vitest' })
 const browser = (...args: string[]): Work => ({ ...npm('test:browser', ...args), runner: 'playwright' })
@@ -34,8 +51,16 @@ const space = (...args: string[]): Work => npm('test:nemesis', '--workload', 'sp
 const onAllCores = (work: Work): Work => ({ ...work, lane: 'all-cores' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
 /** `.ci/run` selects the headless shell for all other tests. This undoes that. */
-const inWholeBrowser = (work: Work): Work => ({ ...work, env: { TABKEEPER_CHROMIUM: undefined } })
-const shard = (n: number): Work => browser('--grep-invert', '@smoke|@slow|@whole-browser|@alone', '--shard', `${n}/4`)
+const inWholeBrowser = (work: Work): Work => needing(['chromium'], { ...work, env: { TABKEEPER_CHROMIUM: undefined } })
+const inWebKit = (work: Work): Work => needing(['webkit'], work)
+const inAllEngines = (work: Work): Work => needing(['firefox', 'webkit'], work)
+const onPostgres = (work: Work): Work => needing(['postgres'], work)
+const zookeeper = (...args: string[]): Work => needing(['zookeeper'], npm('test:zookeeper', ...args))
+const devices = (...args: string[]): Work => needing(['network'], inWholeBrowser(npm('test:devices', ...args)))
+const servers = (...args: string[]): Work =>
+  onPostgres(vitest('--config', 'test/integration/servers/vitest.config.ts', ...args))
+const shard = (n: number): Work =>
+  needing(['poppler'], browser('--grep-invert', '@smoke|@slow|@whole-browser|@alone', '--shard', `${n}/4`))
 /** A nightly simulation ends after 20 minutes, even if seeds are left. */
 const manySeeds = (profile: string, count: number): Work =>
   sim('--profile', profile, '--seeds', `1-${count}`, '--minutes', '20', '--jobs', '2')
@@ -64,6 +89,8 @@ const ENGINE_STORIES = ['data', 'lock', 'task', 'closed', 'crashes', 'reloaded',
 /** The files with tests that are tagged @smoke. Loading all others would double the stage's time. */
 const SMOKE_FILES = ['ensemble', 'readme', 'recipes', 'signaling'].map((name) => `test/browser/${name}.spec.ts`)
 
+const SLOW_UNIT_NEEDS: readonly Need[] = ['poppler', 'systemd', 'unshare']
+
 const TEST: Readonly<Record<string, Work>> = {
   types: onAllCores(npx('tsc', '-b')),
   lint: onAllCores(npx('biome', 'ci', '.')),
@@ -75,14 +102,14 @@ const TEST: Readonly<Record<string, Work>> = {
 }
 
 const CI: Readonly<Record<string, Work>> = {
-  'unit-slow': onAllCores(vitest('--project', 'slow*')),
+  'unit-slow': needing(SLOW_UNIT_NEEDS, onAllCores(vitest('--project', 'slow*'))),
   'browser-1': shard(1),
   'browser-4': shard(4),
   'browser-2': shard(2),
   'browser-3': shard(3),
-  engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES),
-  servers: vitest('--config', 'test/integration/servers/vitest.config.ts'),
-  zookeeper: npm('test:zookeeper', 'zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
+  engines: inAllEngines(npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES)),
+  servers: needing(['turn', 'firefox'], servers()),
+  zookeeper: zookeeper('zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
   'package-commands': npm('test:package', 'commands'),
   'package-bundlers': npm('test:package'),
   'package-tutorial': npm('test:package', 'tutorial'),
@@ -90,12 +117,12 @@ const CI: Readonly<Record<string, Work>> = {
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
   'nemesis-jobs-space': space('--only', 'one,three,drain-three,drain-cache'),
-  'nemesis-webkit': nemesis(1, '--workload', 'jobs', '--engine', 'webkit'),
-  'webkit-blobs': npm('test:webkit', '--dead-blobs'),
-  'nemesis-pgbouncer': nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process'),
+  'nemesis-webkit': inWebKit(nemesis(1, '--workload', 'jobs', '--engine', 'webkit')),
+  'webkit-blobs': inWebKit(npm('test:webkit', '--dead-blobs')),
+  'nemesis-pgbouncer': onPostgres(nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process')),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
   weigh: npm('weigh'),
-  devices: alone(inWholeBrowser(npm('test:devices', 'homes'))),
+  devices: alone(devices('homes')),
   day: alone(inWholeBrowser(npm('test:day', '--actions', '16', '--session-timeout', '20000'))),
   'day-stopped': alone(inWholeBrowser(npm('test:day', '--stop', '--vote', 'tabs', '--actions', '8'))),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
@@ -124,33 +151,30 @@ const CI: Readonly<Record<string, Work>> = {
 
 const NIGHTLY: Readonly<Record<string, Work>> = {
   // Property tests explore new cases here.
-  unit: { ...vitest(), env: { FRESH_SEEDS: '1' } },
-  browser: inWholeBrowser(browser('--grep', '@slow|@timed')),
-  engines: npm('test:engines'),
+  unit: { ...vitest(), env: { FRESH_SEEDS: '1' }, needs: SLOW_UNIT_NEEDS },
+  browser: needing(['poppler', 'postgres', 'turn'], inWholeBrowser(browser('--grep', '@slow|@timed'))),
+  engines: inAllEngines(npm('test:engines')),
   'real-engines': inWholeBrowser(npm('test:real-engines')),
   day: inWholeBrowser(npm('test:day', '--seeds', '1-2', '--actions', '100')),
   'day-stopped': inWholeBrowser(npm('test:day', '--stop', '--actions', '60')),
-  'day-stopped-webkit': npm('test:day', '--stop', '--engine', 'webkit', '--actions', '60'),
-  outbox: inWholeBrowser(npm('test:outbox')),
+  'day-stopped-webkit': inWebKit(npm('test:day', '--stop', '--engine', 'webkit', '--actions', '60')),
+  outbox: needing(['network', 'unshare'], inAllEngines(inWholeBrowser(npm('test:outbox')))),
   package: npm('test:package', '--all'),
-  'package-node-24': npm('test:package', 'node-24'),
+  'package-node-24': needing(['node-24'], npm('test:package', 'node-24')),
   'package-node-soak': npm('test:package', 'node-soak'),
-  zookeeper: npm('test:zookeeper'),
-  devices: inWholeBrowser(npm('test:devices', '--long')),
+  zookeeper: zookeeper(),
+  devices: needing(['turn', 'firefox'], devices('--long')),
   'nemesis-leveldb': nemesis(300, '--seeds', '1-10'),
   'nemesis-jobs': nemesis(180, '--workload', 'jobs', '--seeds', '1-5'),
   'nemesis-jobs-older-leader': nemesis(60, '--workload', 'jobs', '--older', 'A'),
   'nemesis-jobs-older-workers': nemesis(60, '--workload', 'jobs', '--older', 'B,G', '--seeds', '2'),
   'nemesis-jobs-space': space(),
-  'nemesis-webkit': nemesis(180, '--workload', 'jobs', '--engine', 'webkit', '--seeds', '1-3'),
-  'nemesis-firefox': nemesis(180, '--workload', 'jobs', '--engine', 'firefox'),
-  'webkit-storage': npm('test:webkit', '--reloads', '200', '--aborts'),
-  'rolling-restart': {
-    ...vitest('--config', 'test/integration/servers/vitest.config.ts', 'rolling-restart'),
-    env: { FRESH_SEEDS: '1' },
-  },
-  'nemesis-postgres': nemesis(120, '--store', 'postgres'),
-  'nemesis-pgbouncer': nemesis(60, '--store', 'pgbouncer'),
+  'nemesis-webkit': inWebKit(nemesis(180, '--workload', 'jobs', '--engine', 'webkit', '--seeds', '1-3')),
+  'nemesis-firefox': needing(['firefox'], nemesis(180, '--workload', 'jobs', '--engine', 'firefox')),
+  'webkit-storage': inWebKit(npm('test:webkit', '--reloads', '200', '--aborts')),
+  'rolling-restart': { ...servers('rolling-restart'), env: { FRESH_SEEDS: '1' } },
+  'nemesis-postgres': onPostgres(nemesis(120, '--store', 'postgres')),
+  'nemesis-pgbouncer': onPostgres(nemesis(60, '--store', 'pgbouncer')),
   'sim-coverage': sim('--coverage'),
   'sim-witness': manySeeds('witness', 5000),
   'sim-secret': manySeeds('secret', 2000),

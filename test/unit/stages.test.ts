@@ -1,4 +1,6 @@
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { jobsOf } from '../../scripts/stages/jobs.ts'
 import { selectStages } from '../../scripts/stages/table.ts'
 import { HARNESSES } from '../simulation/harness.ts'
 
@@ -25,4 +27,28 @@ test.each(['ci', 'nightly'] as const)('each stage of %s can be repeated alone', 
 test('a prefix selects a group of stages, and an unknown name is refused', () => {
   expect(names('nightly', ['mutants'])).toEqual(['mutants-all', 'mutants-exhaustive'])
   expect(() => names('test', ['unit', 'mutants'])).toThrow(/no stage mutants\. Choose from: types /)
+})
+
+test.each(['ci', 'nightly'] as const)("the workflow's jobs run each stage of %s once", (tier) => {
+  const run = jobsOf(tier).flatMap(({ stages }) => names(tier, stages.split(' ')))
+  expect(run.sort()).toEqual(names(tier, []).sort())
+})
+
+test('each job of CI installs only what its stages need', () => {
+  expect(Object.fromEntries(jobsOf('ci').map(({ name, groups }) => [name, groups]))).toEqual({
+    unit: 'npm poppler systemd unshare',
+    browser: 'npm chromium poppler',
+    engines: 'npm chromium firefox network webkit',
+    servers: 'npm firefox postgres turn zookeeper',
+    integration: 'npm chromium',
+    simulation: 'npm',
+  })
+})
+
+test('.ci/install knows every group that a job needs, and installs all of them by default', () => {
+  const script = readFileSync(new URL('../../.ci/install', import.meta.url), 'utf8')
+  const needed = new Set([...jobsOf('ci'), ...jobsOf('nightly')].flatMap(({ groups }) => groups.split(' ')))
+  const known = [...script.matchAll(/^ +(\w+)\) /gm)].map(([, group]) => group)
+  expect(new Set(known)).toEqual(needed)
+  expect(new Set(`npm ${/^ALL_GROUPS=\((.*)\)$/m.exec(script)?.[1]}`.split(' '))).toEqual(needed)
 })

@@ -1,0 +1,47 @@
+// Divides the stages among the jobs of the GitHub workflow. The workflow imports this file with
+// Node 24 before it has installed anything, so this file and the table must import no package.
+import { type Need, type Stage, selectStages } from './table.ts'
+
+/** One entry of the workflow's matrix. Its lists are separated by spaces. */
+export interface Job {
+  readonly name: string
+  readonly stages: string
+  /** The arguments of `.ci/install`. */
+  readonly groups: string
+  /** True if a stage creates namespaces, which an ordinary container forbids. */
+  readonly isPrivileged: boolean
+  readonly needsNode24: boolean
+}
+
+/** WebKit's sandbox creates namespaces too. */
+const PRIVILEGED: readonly Need[] = ['network', 'unshare', 'webkit']
+
+/** Returns the name of the one job that runs this stage. Stages with similar needs share a job. */
+function jobOf({ name, tier, command, runner, lane, needs = [] }: Stage): string {
+  const needsAny = (...some: Need[]): boolean => some.some((need) => needs.includes(need))
+  if (runner === 'playwright') return 'browser'
+  if (needsAny('postgres', 'zookeeper')) return 'servers'
+  if (needsAny('firefox', 'webkit', 'network')) return 'engines'
+  if (command.includes('sim') || command.includes('fuzz')) {
+    // The nightly seeds take three of the six hours that GitHub allows a job.
+    return tier === 'nightly' && !command.includes('--profile') ? 'exploration' : 'simulation'
+  }
+  if (runner === 'vitest' || lane === 'all-cores' || name === 'knip') return 'unit'
+  return 'integration'
+}
+
+/** Returns the jobs that together run each stage of this tier once. */
+export function jobsOf(tier: Stage['tier']): readonly Job[] {
+  const all = selectStages(tier, [])
+  return [...new Set(all.map(jobOf))].map((name) => {
+    const stages = all.filter((stage) => jobOf(stage) === name)
+    const needs = [...new Set(stages.flatMap((stage) => stage.needs ?? []))].sort()
+    return {
+      name,
+      stages: stages.map((stage) => stage.name).join(' '),
+      groups: ['npm', ...needs.filter((need) => need !== 'node-24')].join(' '),
+      isPrivileged: needs.some((need) => PRIVILEGED.includes(need)),
+      needsNode24: needs.includes('node-24'),
+    }
+  })
+}
