@@ -7,7 +7,7 @@ import { machine } from '../report.ts'
 import { runBrowserJobs } from './browser-job.ts'
 import { printScenes } from './print-scenes.ts'
 
-const BROWSER_JOB = { devices: 4, roundTrip: 80, ms: 100, tasks: 240, floor: 0.8 }
+const BROWSER_JOB = { devices: 4, roundTrip: 80, ms: 100, tasks: 240, efficiency: 0.88 }
 const ROUNDS = 3
 
 /**
@@ -39,10 +39,9 @@ export async function benchPool(): Promise<void> {
 }
 
 function lineOf(job: Row, { ideal, took, extraRuns }: Omit<JobResult, 'bytesPerTask'>): string {
-  const { tasks, floor } = job
+  const { tasks } = job
   const efficiency = ideal / took
-  const verdict = ` (${efficiency >= floor ? 'reaches' : 'MISSES'} ${floor})`
   const times = `${(took / 1000).toFixed(1)} s for an ideal of ${(ideal / 1000).toFixed(1)}`
   const rate = `${Math.round((1000 * tasks) / took)} tasks/s`
-  return `${efficiency.toFixed(2)}${verdict}  ${titleOf(job)}: ${times}, ${rate}, ${extraRuns} extra runs`
+  return `${efficiency.toFixed(2)} (recorded: ${job.efficiency.toFixed(2)})  ${titleOf(job)}: ${times}, ${rate}, ${extraRuns} extra runs`
 }

@@ -1,5 +1,5 @@
 // The jobs with files that the pool benchmark runs in virtual time.
-import { RELEASE_0_5, RELEASE_0_6 } from '../tasks/releases.ts'
+import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, RELEASE_0_8 } from '../tasks/releases.ts'
 import { PHOTO_BYTES, PHOTO_MS, RESULT_BYTES } from './photo-job.ts'
 import type { Participant, Scene } from './virtual-scene.ts'
 
@@ -73,4 +73,8 @@ export const SCENES: Readonly<Record<string, Scene>> = {
   leader05: scene(each({ release: RELEASE_0_5 }, {})),
   worker06: scene(each({}, { release: RELEASE_0_6 })),
   leader06: scene(each({ release: RELEASE_0_6 }, {})),
+  worker07: scene(each({}, { release: RELEASE_0_7 })),
+  leader07: scene(each({ release: RELEASE_0_7 }, {})),
+  worker08: scene(each({}, { release: RELEASE_0_8 })),
+  leader08: scene(each({ release: RELEASE_0_8 }, {})),
 }

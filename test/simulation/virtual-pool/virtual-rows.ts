@@ -2,29 +2,28 @@
 import type { Job } from './virtual-job.ts'
 
 export interface Row extends Job {
-  /** The lowest acceptable efficiency, which is the ideal time divided by the measured time. */
-  readonly floor: number
+  /** The recorded efficiency, which is the ideal time divided by the measured time. */
+  readonly efficiency: number
 }
 
 const EIGHT = { devices: 8, roundTrip: 80 }
 const LONG_TASKS = { ...EIGHT, ms: 1000, tasks: 160 }
 
-/** Each floor is 0.03 below the measured efficiency, and a test checks it. */
 export const VIRTUAL_JOBS: readonly Row[] = [
-  { ...EIGHT, ms: 20, tasks: 1200, floor: 0.81 },
-  { ...EIGHT, ms: 100, tasks: 800, floor: 0.92 },
-  { ...EIGHT, ms: 100, tasks: 800, voteAtServer: true, floor: 0.91 },
-  { ...EIGHT, ms: 100, tasks: 800, roundTrip: 200, floor: 0.84 },
-  { ...LONG_TASKS, floor: 0.94 },
-  { ...LONG_TASKS, slowdown: { speed: 1 / 10, after: 0 }, floor: 0.94 },
-  { ...LONG_TASKS, slowdown: { speed: 1 / 10, after: 0 }, speculative: true, floor: 0.94 },
-  { ...LONG_TASKS, slowdown: { speed: 1 / 30, after: 0.9 }, speculative: true, floor: 0.91 },
-  { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, floor: 0.66 },
-  { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, speculative: true, floor: 0.91 },
-  { ...EIGHT, ms: 20, tasks: 1200, mbit: 20, floor: 0.54 },
-  { ...EIGHT, devices: 100, ms: 1000, tasks: 1000, floor: 0.83 },
-  { ...EIGHT, devices: 1, guests: 30, ms: 100, tasks: 3000, floor: 0.95 },
-  { ...EIGHT, devices: 2, guests: 30, ms: 100, tasks: 3000, voteAtServer: true, floor: 0.92 },
+  { ...EIGHT, ms: 20, tasks: 1200, efficiency: 0.84 },
+  { ...EIGHT, ms: 100, tasks: 800, efficiency: 0.95 },
+  { ...EIGHT, ms: 100, tasks: 800, voteAtServer: true, efficiency: 0.94 },
+  { ...EIGHT, ms: 100, tasks: 800, roundTrip: 200, efficiency: 0.88 },
+  { ...LONG_TASKS, efficiency: 0.97 },
+  { ...LONG_TASKS, slowdown: { speed: 1 / 10, after: 0 }, efficiency: 0.97 },
+  { ...LONG_TASKS, slowdown: { speed: 1 / 10, after: 0 }, speculative: true, efficiency: 0.97 },
+  { ...LONG_TASKS, slowdown: { speed: 1 / 30, after: 0.9 }, speculative: true, efficiency: 0.94 },
+  { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, efficiency: 0.69 },
+  { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, speculative: true, efficiency: 0.94 },
+  { ...EIGHT, ms: 20, tasks: 1200, mbit: 20, efficiency: 0.57 },
+  { ...EIGHT, devices: 100, ms: 1000, tasks: 1000, efficiency: 0.86 },
+  { ...EIGHT, devices: 1, guests: 30, ms: 100, tasks: 3000, efficiency: 0.98 },
+  { ...EIGHT, devices: 2, guests: 30, ms: 100, tasks: 3000, voteAtServer: true, efficiency: 0.94 },
 ]
 
 export function titleOf(job: Job): string {

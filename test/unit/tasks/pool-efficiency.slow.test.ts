@@ -1,7 +1,7 @@
-// Virtual time does not depend on the machine, so each row of the pool benchmark has a floor.
+// Runs the rows of the pool benchmark in virtual time.
 import { setMaxListeners } from 'node:events'
-import { expect, test } from 'vitest'
 import { cases } from '../../fixtures/fast-check.ts'
+import { testFigures } from '../../fixtures/figures.ts'
 import { runVirtualJob } from '../../simulation/virtual-pool/virtual-job.ts'
 import { titleOf, VIRTUAL_JOBS } from '../../simulation/virtual-pool/virtual-rows.ts'
 
@@ -11,9 +11,13 @@ setMaxListeners(0)
 /** The row with a hundred devices takes as long as all others together. */
 const DEVICES_MAX = cases({ ci: 8, nightly: 100 })
 
-for (const job of VIRTUAL_JOBS.filter(({ devices }) => devices <= DEVICES_MAX)) {
-  test(`${titleOf(job)}: the efficiency is at least ${job.floor}`, { timeout: 600_000 }, async () => {
-    const { ideal, took } = await runVirtualJob(job)
-    expect(ideal / took).toBeGreaterThanOrEqual(job.floor)
-  })
-}
+testFigures(
+  VIRTUAL_JOBS.filter(({ devices }) => devices <= DEVICES_MAX).map((job) => ({
+    title: titleOf(job),
+    recorded: 1 / job.efficiency,
+    async measure() {
+      const { ideal, took } = await runVirtualJob(job)
+      return took / ideal
+    },
+  })),
+)
