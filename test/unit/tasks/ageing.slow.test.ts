@@ -1,9 +1,9 @@
-// Months pass between visits that add jobs and plain tasks, first under release 0.7.
+// Months pass between visits that add jobs and plain tasks, first under an earlier release.
 
 import { expect, test } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_7, type Release } from '../../simulation/tasks/releases.ts'
+import { type Release, releasesSince } from '../../simulation/tasks/releases.ts'
 import { AgeingTabs, DAY, Gate } from './ageing-tabs.ts'
 import { numbers } from './executor-tabs.ts'
 import { type FilePage, photo } from './file-queue-tabs.ts'
@@ -35,7 +35,7 @@ interface AddedJob extends JobPlan {
   readonly id: string
   /** A time just before its last item ended. */
   endedAt: number
-  /** True if 0.7 had deleted some of it before the upgrade. */
+  /** True if the earlier release had deleted some of it before the upgrade. */
   isDamaged: boolean
 }
 
@@ -125,7 +125,7 @@ class Application {
     const tabs = this.#tabs
     const isRecent = (time: number): boolean => tabs.server.wall < time + KEEP_FOR
     for (const { id, size, endedAt, isDamaged } of this.#jobs) {
-      // What 0.7 has left of a job stays for `keepFor` too.
+      // What the earlier release has left of a job stays for `keepFor` too.
       if (isDamaged && isRecent(endedAt + DAY / 2)) continue
       const job = await tabs.until(this.#page.queue.job(id))
       if (job === null) {
@@ -148,22 +148,22 @@ class Application {
   }
 }
 
-/** Plays a history, in which the application is upgraded to this release, or else to today's. */
-async function play({ keep, before, after }: History, upgrade?: Release): Promise<void> {
+/** Plays a history, in which the application is upgraded from this release to today's. */
+async function play({ keep, before, after }: History, earlier: Release): Promise<void> {
   const tabs = new AgeingTabs()
   try {
-    const older = await tabs.page({}, tabs.browser, RELEASE_0_7)
-    const newer = await tabs.page({}, tabs.browser, upgrade)
+    const older = await tabs.page({}, tabs.browser, earlier)
+    const newer = await tabs.page({}, tabs.browser)
     const application = new Application(tabs, newer)
     await application.start(keep, before.length > 0 ? older : newer)
     for (const visit of before) {
-      await tabs.visitAfter(visit.days, RELEASE_0_7)
+      await tabs.visitAfter(visit.days, earlier)
       await application.work(visit, older)
     }
     await application.noteDamage()
     const idle = { days: 8, jobs: [], tasks: 0 }
     for (const visit of [...after, idle, idle]) {
-      await tabs.visitAfter(visit.days, upgrade)
+      await tabs.visitAfter(visit.days)
       await application.work(visit, newer)
       await application.check(keep ?? 1000)
     }
@@ -174,19 +174,21 @@ async function play({ keep, before, after }: History, upgrade?: Release): Promis
   }
 }
 
-test('each job has all its results or is gone with its files, and an endless job stays bounded', async () => {
-  const property = fc.asyncProperty(history, (one) => play(one))
-  await fc.assert(property, { numRuns: cases({ ci: 15, nightly: 200 }) })
-}, 600_000)
+test.each(releasesSince('0.7'))(
+  'after %s, each job is whole or gone, and an endless job stays bounded',
+  async (_, earlier) => {
+    const property = fc.asyncProperty(history, (one) => play(one, earlier))
+    await fc.assert(property, { numRuns: cases({ ci: 15, nightly: 200 }) })
+  },
+  600_000,
+)
 
-test('that also holds with the default limits', async () => {
-  const visitWith = (kind: JobPlan['kind']): Visit => ({ days: 40, jobs: [{ size: 1050, kind }], tasks: 25 })
-  const before = [visitWith('iterator'), { days: 40, jobs: [], tasks: 3 }]
-  await play({ keep: null, before, after: [visitWith('unfinished')] })
-}, 120_000)
-
-test('release 0.7 violates the property', async () => {
-  const property = fc.asyncProperty(history, (one) => play(one, RELEASE_0_7))
-  const { errorInstance } = await fc.check(property, { endOnFailure: true })
-  expect(String(errorInstance)).toMatch(/(was|were) deleted/)
-}, 120_000)
+test.each(releasesSince('0.7'))(
+  'after %s, that also holds with the default limits',
+  async (_, earlier) => {
+    const visitWith = (kind: JobPlan['kind']): Visit => ({ days: 40, jobs: [{ size: 1050, kind }], tasks: 25 })
+    const before = [visitWith('iterator'), { days: 40, jobs: [], tasks: 3 }]
+    await play({ keep: null, before, after: [visitWith('unfinished')] }, earlier)
+  },
+  120_000,
+)

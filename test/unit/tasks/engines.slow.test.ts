@@ -315,6 +315,6 @@ test('after a long outage, a member without the model fails only what the guests
     unable: { place: 'page', slots: 1 },
   }))
 
-test.each(mixedSince('0.6'))('a worker of %s completes a job without an incident', (_, release) =>
-  runJob(SOUND, release),
-)
+test.each(mixedSince('0.6'))('a worker of %s completes a job without an incident', async (_, release) => {
+  await runJob(SOUND, release)
+})

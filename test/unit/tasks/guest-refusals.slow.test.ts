@@ -11,7 +11,7 @@ import { type FromGuest, GuestChannel, REVISION, type ToGuest } from '../../../s
 import { GuestRunner } from '../../../src/task-worker/guests/guest-runner.ts'
 import { PageExecutor } from '../../../src/task-worker/page-executor.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, type Release, TODAY } from '../../simulation/tasks/releases.ts'
+import { mixedSince, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
 
@@ -238,12 +238,7 @@ test('a Buffer arrives as bytes at any depth', async () => {
   expect(await tabs.until(job.result())).toEqual(expected)
 })
 
-describe.each([
-  ['today', TODAY],
-  ['0.7', RELEASE_0_7],
-  ['0.6', RELEASE_0_6],
-  ['0.5', RELEASE_0_5],
-])('at a serving page of %s', (_, release) => {
+describe.each([['today', TODAY] as const, ...mixedSince('0.5')])('at a serving page of %s', (_, release) => {
   test('a result that is too large leaves the guest connected', async () => {
     await invite()
     ;(await serve({ resultBytesMax: 5000 }, release)).guest((n) => (n === 50 ? new Uint8Array(9000) : n), 2)

@@ -7,7 +7,7 @@ import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { NonRetryable, RetryAfter } from '../../../src/task-model/task-error.ts'
 import type { AddOptions, TaskContext } from '../../../src/task-model/task-types.ts'
 import type { TaskWorker } from '../../../src/task-worker/task-worker.ts'
-import { RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import { Browser } from '../files/stage.ts'
 import { type FilePage, FileQueueTabs } from './file-queue-tabs.ts'
 
@@ -129,6 +129,15 @@ test.each<[string, () => Promise<unknown>]>([
   await change()
   await tabs.pass(3000)
   expect((await tabs.until(task.report())).fails).toBeGreaterThanOrEqual(3)
+})
+
+test('it stays with its worker when a dispatcher of 0.8 takes over, and completes there', async () => {
+  const task = await held()
+  await tabs.dispatch({ depose: true }, 10_000, false, RELEASE_0_8)
+  await tabs.pass(3000)
+  expect(await tabs.until(task.report())).toMatchObject({ state: 'running', fails: 0 })
+  problem = null
+  await tabs.until(task.result())
 })
 
 test('NonRetryable stands although its stack does not fit', async () => {

@@ -5,7 +5,7 @@ import { checkId, storedJobId, storedTaskId } from '../../../src/task-model/task
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { lazyQueue, QueueCode } from '../../../src/tasks/lazy-queue.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { mixedSince } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
 
 const NAME = 'Scan 2026-03-01 (1).pdf'
@@ -178,11 +178,7 @@ describe('in a queue', () => {
     expect(await tabs.until(batch.result())).toEqual([1])
   })
 
-  test.each([
-    ['0.5', RELEASE_0_5],
-    ['0.6', RELEASE_0_6],
-    ['0.7', RELEASE_0_7],
-  ])('a dispatcher and a worker of %s run it under its stored id', async (_, release) => {
+  test.each(mixedSince('0.5'))('a dispatcher and a worker of %s run it under its stored id', async (_, release) => {
     await tabs.dispatch({}, 10_000, false, release)
     const old = await tabs.page({}, tabs.browser, release)
     await tabs.until(old.queue.worker(handlers))

@@ -7,7 +7,7 @@ import { taskIds } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import type { AnyTasks } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { RELEASE_0_4, RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { RECENT, releasesSince } from '../../simulation/tasks/releases.ts'
 import { countRequests } from './counted-requests.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
@@ -98,22 +98,21 @@ test('a resumed job keeps its meta and its time, and a job that replaces it has 
   expect(await list.now()).toMatchObject([{ job: { meta: 'other', addedAt: other.addedAt }, progress: { done: 1 } }])
 })
 
-test.each([
-  ['0.7', RELEASE_0_7],
-  ['0.6', RELEASE_0_6],
-  ['0.4', RELEASE_0_4],
-])('the jobs of %s are listed, and its pages keep the meta of others', async (_, release) => {
-  const old = await tabs.page({}, tabs.browser, release)
-  await add(numbers(40), { id: 'old', shared: 'settings' }, old)
-  await tabs.pass(50)
-  await add([1], { id: 'new', meta: 'kept' })
-  await tabs.until((await find('new', old)).cancel())
-  expect(await watch(here.queue).now()).toMatchObject([
-    { job: { id: 'old', meta: undefined }, progress: { open: 40 } },
-    { job: { id: 'new', meta: 'kept' }, progress: { cancelled: 1 } },
-  ])
-  expect(await tabs.until((await find('old')).shared())).toBe('settings')
-})
+test.each(releasesSince('0.4'))(
+  'the jobs of %s are listed, and its pages keep the meta of others',
+  async (_, release) => {
+    const old = await tabs.page({}, tabs.browser, release)
+    await add(numbers(40), { id: 'old', shared: 'settings' }, old)
+    await tabs.pass(50)
+    await add([1], { id: 'new', meta: 'kept' })
+    await tabs.until((await find('new', old)).cancel())
+    expect(await watch(here.queue).now()).toMatchObject([
+      { job: { id: 'old', meta: undefined }, progress: { open: 40 } },
+      { job: { id: 'new', meta: 'kept' }, progress: { cancelled: 1 } },
+    ])
+    expect(await tabs.until((await find('old')).shared())).toBe('settings')
+  },
+)
 
 test.each(['j', 'j:0123abcd:7'])('the job %s is listed although its page is lost before its first item', async (id) => {
   await tabs.until(here.queue.add('read', 'a plain task'))
@@ -170,11 +169,13 @@ test.each([10, 20])('reading many jobs of %i items does not list the queue for e
   expect(ofQueue()).toEqual(items === 10 ? [] : [`getChildren ${paths.tasks}`, `watch ${paths.tasks}`])
 })
 
-test.each(numbers(4))('the list equals what 0.7 reads job by job, seed %i', async (seed) => {
+const READERS = RECENT.flatMap(([name, release]) => numbers(4).map((seed) => [name, seed, release] as const))
+
+test.each(READERS)('the list equals what %s reads job by job, seed %i', async (_, seed, release) => {
   await tabs.close()
   await begin(seed)
   const pick = <T>(all: readonly T[]): T => all[Math.floor(tabs.draw() * all.length)] as T
-  const old = await tabs.page({}, tabs.browser, RELEASE_0_7)
+  const old = await tabs.page({}, tabs.browser, release)
   tabs.plain = seed % 2 === 1
   const reader = await tabs.openLasting()
   const list = watch(new TaskQueue(reader, 'q'))

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { withGivenNames } from '../../../src/task-model/records/group-names.ts'
 import { storedTaskId } from '../../../src/task-model/task-ids.ts'
-import { RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { RECENT, RELEASE_0_6, type Release } from '../../simulation/tasks/releases.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 
 let tabs: QueueTabs
@@ -15,8 +15,8 @@ afterEach(async () => {
 })
 
 describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ˜€'.repeat(255)])('name %#', (name) => {
-  test('is a dedup key and a group, also under a dispatcher of 0.7', async () => {
-    await tabs.dispatch({}, undefined, undefined, RELEASE_0_7)
+  test.each(RECENT)('is a dedup key and a group, also under a dispatcher of %s', async (_, release) => {
+    await tabs.dispatch({}, undefined, undefined, release)
     const { queue } = await tabs.openQueue()
     const add = (key: string) => tabs.until(queue.add('double', 1, { dedup: { key }, group: name }))
     const first = await add(name)
@@ -32,12 +32,12 @@ describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ
     const { queue } = await tabs.openQueue()
     const groups = { [name]: { ordered: true, stopOnFailure: true } }
     const config = await tabs.until(queue.configure({ maxPending: 50, eachGroup: { ordered: true }, groups }))
-    const rewriteWith = async (release: typeof RELEASE_0_7) => {
+    const rewriteWith = async (release: Release) => {
       const old = new release.TaskQueue<Jobs>(await tabs.open(undefined, undefined, release.Client), 'q')
       await tabs.until(old.configure(await tabs.until(old.config())))
       return tabs.until(queue.config())
     }
-    expect(await rewriteWith(RELEASE_0_7)).toEqual(config)
+    for (const [, release] of RECENT) expect(await rewriteWith(release)).toEqual(config)
     // 0.6 drops the fields that it does not know, and with them the given names.
     expect(await rewriteWith(RELEASE_0_6)).toEqual({
       ...config,

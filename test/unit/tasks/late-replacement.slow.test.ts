@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { AddOptions } from '../../../src/task-model/task-types.ts'
 import { SharedFile } from '../../../src/task-model/values/shared-file.ts'
-import { RELEASE_0_6, RELEASE_0_7, type Release, TODAY } from '../../simulation/tasks/releases.ts'
+import { mixedSince, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -143,8 +143,7 @@ test('a burst of duplicates with files runs once beside a worker', async () => {
 })
 
 test.each([
-  ['replace', '0.6', RELEASE_0_6],
-  ['debounce', '0.7', RELEASE_0_7],
+  ...mixedSince('0.6').flatMap((row) => [['replace', ...row] as const, ['debounce', ...row] as const]),
   ['replace', 'today', TODAY],
 ] as const)('with %s, an overtaken task is cancelled even if the last is gone, in %s', async (mode, _, release) => {
   const sent = await work(release)

@@ -3,17 +3,19 @@
 import { expect, test, vi } from 'vitest'
 import type { AddOptions, AnyTasks } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { RELEASE_0_7, type Release, TODAY } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_7, RELEASE_0_8, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at)
 const SEEDS = numbers(6)
+/** The dispatcher's release by seed. All other seeds have today's. */
+const OLDER_DISPATCHERS: Readonly<Record<number, Release>> = { 0: RELEASE_0_7, 3: RELEASE_0_8 }
 
 async function stage(seed: number) {
   const tabs = new FileQueueTabs(seed)
   tabs.isInLeadersProcess = true
-  await tabs.dispatch({}, 10_000, true, seed % 3 === 0 ? RELEASE_0_7 : TODAY)
+  await tabs.dispatch({}, 10_000, true, OLDER_DISPATCHERS[seed] ?? TODAY)
   const { queue } = await tabs.page()
   await tabs.until(queue.configure({ eachGroup: { ordered: true } }))
   /** Runs all tasks, closes the pages, and returns the inputs in the order of their runs. */
@@ -74,9 +76,13 @@ async function trace(seed: number, release: Release) {
   return { outcomes: await tabs.until(Promise.all(calls)), runs: await finish() }
 }
 
-test.each(SEEDS)('calls have the outcomes and the order of 0.7, despite lost replies, seed %i', async (seed) => {
-  expect(await trace(seed, TODAY)).toEqual(await trace(seed, RELEASE_0_7))
-})
+test.each(SEEDS)(
+  'calls have the outcomes and the order of 0.7 and 0.8, despite lost replies, seed %i',
+  async (seed) => {
+    const today = await trace(seed, TODAY)
+    for (const release of [RELEASE_0_7, RELEASE_0_8]) expect(today).toEqual(await trace(seed, release))
+  },
+)
 
 test.each(SEEDS)("a collection's items keep their order across a lost session, seed %i", async (seed) => {
   const { tabs, finish } = await stage(seed)

@@ -9,7 +9,7 @@ import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import * as transitions from '../../../src/task-model/transitions.ts'
 import { NO_VALUE } from '../../../src/task-model/values/value.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_4, RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { releasesSince } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
 
 const paths = new QueuePaths('q')
@@ -219,33 +219,32 @@ describe('the codec', () => {
     )
   })
 
-  test.each([
-    ['0.4', RELEASE_0_4],
-    ['0.6', RELEASE_0_6],
-    ['0.7', RELEASE_0_7],
-  ])('writes back what %s has stored, and finds no unknown field in it', async (_, release) => {
-    const { queue } = await tabs.page({}, tabs.browser, release)
-    const dedup = { key: 'k', mode: 'rerun' } as const
-    await tabs.until(queue.worker({ runs: never }))
-    await tabs.until(queue.add('runs', new Map(), { dedup, requires: {} }))
-    await tabs.pass(500)
-    await tabs.until(queue.add('runs', photo(), { dedup, requires: { gpu: 1 } }))
-    const job = await tabs.until(
-      queue.map(
-        'a',
-        Array.from({ length: 40 }, (__, n) => photo(`${n}`)),
-      ),
-    )
-    await tabs.until(job.added)
-    for (const id of await taskIds()) {
-      const data = await dataAt(paths.record(id))
-      const record = decodeRecord(data)
-      expect(record.unknown).toBeUndefined()
-      // Release 0.4 also stores the fields that have their default value.
-      expect(split(data).fields).toMatchObject(split(encodeRecord(record)).fields)
-      expect(decodeRecord(encodeRecord(record))).toEqual(record)
-    }
-  })
+  test.each(releasesSince('0.4'))(
+    'writes back what %s has stored, and finds no unknown field in it',
+    async (_, release) => {
+      const { queue } = await tabs.page({}, tabs.browser, release)
+      const dedup = { key: 'k', mode: 'rerun' } as const
+      await tabs.until(queue.worker({ runs: never }))
+      await tabs.until(queue.add('runs', new Map(), { dedup, requires: {} }))
+      await tabs.pass(500)
+      await tabs.until(queue.add('runs', photo(), { dedup, requires: { gpu: 1 } }))
+      const job = await tabs.until(
+        queue.map(
+          'a',
+          Array.from({ length: 40 }, (__, n) => photo(`${n}`)),
+        ),
+      )
+      await tabs.until(job.added)
+      for (const id of await taskIds()) {
+        const data = await dataAt(paths.record(id))
+        const record = decodeRecord(data)
+        expect(record.unknown).toBeUndefined()
+        // Release 0.4 also stores the fields that have their default value.
+        expect(split(data).fields).toMatchObject(split(encodeRecord(record)).fields)
+        expect(decodeRecord(encodeRecord(record))).toEqual(record)
+      }
+    },
+  )
 
   test.each([
     ['abc+', { series: 'abc', call: undefined, readsValues: true }],
