@@ -46,7 +46,11 @@ function cable(): [Ends, Ends] {
   ]
 }
 
-const settled = () => new Promise((resolve) => setTimeout(resolve, 60))
+/** Leaves time for events that must not happen, and then waits until `check` passes. */
+async function settled(check: () => void): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, 60))
+  await vi.waitFor(check, { timeout: 60_000 })
+}
 
 describe('a link acceptor', () => {
   it('opens links of two channels, and reports when they close', async () => {
@@ -54,14 +58,16 @@ describe('a link acceptor', () => {
     const [a, b] = cable()
     one.add(2, 7, a)
     two.add(1, 7, b)
-    await settled()
-    expect(one.links.map(({ peer }) => peer)).toEqual([2])
-    expect(two.links.map(({ peer }) => peer)).toEqual([1])
-    expect(one.events).toEqual([{ kind: 'linkOpened', peer: 2, attempt: 7 }])
+    await settled(() => {
+      expect(one.links.map(({ peer }) => peer)).toEqual([2])
+      expect(two.links.map(({ peer }) => peer)).toEqual([1])
+      expect(one.events).toEqual([{ kind: 'linkOpened', peer: 2, attempt: 7 }])
+    })
     one.links[0]?.close('enough')
-    await settled()
-    expect(one.events.at(-1)).toEqual({ kind: 'linkClosed', peer: 2, attempt: 7, refused: false, reason: 'enough' })
-    expect(two.kinds()).toEqual(['linkOpened', 'linkClosed'])
+    await settled(() => {
+      expect(one.events.at(-1)).toEqual({ kind: 'linkClosed', peer: 2, attempt: 7, refused: false, reason: 'enough' })
+      expect(two.kinds()).toEqual(['linkOpened', 'linkClosed'])
+    })
   })
 
   it('closes a link and an earlier handshake only when their replacement has opened, and probes that', async () => {
@@ -106,11 +112,13 @@ describe('a link acceptor', () => {
     two.bind(1, 7, { dialed: false, mine: 'sha-256 BB', theirs: 'sha-256 AA' })
     // Fingerprints of an earlier attempt, over another connection, that arrive late.
     one.bind(2, 6, { dialed: true, mine: 'sha-256 AA', theirs: 'sha-256 EE' })
-    await settled()
-    expect([one.kinds(), two.kinds()]).toEqual([[], []])
+    await settled(() => {
+      expect([one.kinds(), two.kinds()]).toEqual([[], []])
+    })
     one.bind(2, 7, { dialed: true, mine: 'sha-256 AA', theirs: 'sha-256 BB' })
-    await settled()
-    expect([one.kinds(), two.kinds()]).toEqual([['linkOpened'], ['linkOpened']])
+    await settled(() => {
+      expect([one.kinds(), two.kinds()]).toEqual([['linkOpened'], ['linkOpened']])
+    })
   })
 
   it('counts peers that claim the id of another replica, and peers that it refuses', async () => {
@@ -118,16 +126,18 @@ describe('a link acceptor', () => {
     const [a, b] = cable()
     one.add(3, 7, a)
     two.add(1, 7, b)
-    await settled()
-    expect(one.links).toEqual([])
-    expect(one.events).toContainEqual(expect.objectContaining({ kind: 'notice', code: 'BadPeer', peer: 3 }))
+    await settled(() => {
+      expect(one.links).toEqual([])
+      expect(one.events).toContainEqual(expect.objectContaining({ kind: 'notice', code: 'BadPeer', peer: 3 }))
+    })
     const [c, d] = cable()
     const stranger = acceptor(hello(4, { ensemble: 'b'.repeat(32) as EnsembleId }))
     one.add(4, 8, c)
     stranger.add(1, 8, d)
-    await settled()
-    expect(one.marks()).toEqual({ 'greeted-as-another': 1, 'greeting-refused-EnsembleMismatch': 1 })
-    expect(stranger.marks()).toEqual({ 'greeting-refused-EnsembleMismatch': 1 })
+    await settled(() => {
+      expect(one.marks()).toEqual({ 'greeted-as-another': 1, 'greeting-refused-EnsembleMismatch': 1 })
+      expect(stranger.marks()).toEqual({ 'greeting-refused-EnsembleMismatch': 1 })
+    })
   })
 
   it('closes both channels of a link when either of them ends', async () => {
@@ -135,12 +145,15 @@ describe('a link acceptor', () => {
     const [a, b] = cable()
     one.add(2, 7, a)
     two.add(1, 7, b)
-    await settled()
+    await settled(() => {
+      expect([one.kinds(), two.kinds()]).toEqual([['linkOpened'], ['linkOpened']])
+    })
     // Over a port a string is the reason why it was closed.
     b.bulk.postMessage('torn')
-    await settled()
-    expect(one.events.at(-1)).toMatchObject({ kind: 'linkClosed', attempt: 7, reason: 'torn' })
-    expect(two.events.at(-1)).toMatchObject({ kind: 'linkClosed', attempt: 7, reason: 'torn' })
+    await settled(() => {
+      expect(one.events.at(-1)).toMatchObject({ kind: 'linkClosed', attempt: 7, reason: 'torn' })
+      expect(two.events.at(-1)).toMatchObject({ kind: 'linkClosed', attempt: 7, reason: 'torn' })
+    })
   })
 
   it.each([
@@ -151,13 +164,14 @@ describe('a link acceptor', () => {
     const [a, b] = cable()
     one.add(2, 1, a)
     two.add(1, 1, b)
-    await settled()
-    for (const side of [one, two]) {
-      expect(side.links).toEqual([])
-      expect(side.kinds()).toEqual(['linkClosed', 'notice'])
-      expect(side.events[0]).toMatchObject({ refused: true })
-      expect(side.events[1]).toMatchObject({ code })
-    }
+    await settled(() => {
+      for (const side of [one, two]) {
+        expect(side.links).toEqual([])
+        expect(side.kinds()).toEqual(['linkClosed', 'notice'])
+        expect(side.events[0]).toMatchObject({ refused: true })
+        expect(side.events[1]).toMatchObject({ code })
+      }
+    })
   })
 
   it('closes a link to another replica than the expected one', async () => {
@@ -165,11 +179,12 @@ describe('a link acceptor', () => {
     const [a, b] = cable()
     one.add(2, 1, a)
     two.add(1, 1, b)
-    await settled()
-    expect(one.links).toEqual([])
-    expect(one.kinds().sort()).toEqual(['linkClosed', 'notice'])
-    expect(one.events.find(({ kind }) => kind === 'notice')).toMatchObject({ code: 'BadPeer', peer: 2 })
-    expect(two.kinds().at(-1)).toBe('linkClosed')
+    await settled(() => {
+      expect(one.links).toEqual([])
+      expect(one.kinds().sort()).toEqual(['linkClosed', 'notice'])
+      expect(one.events.find(({ kind }) => kind === 'notice')).toMatchObject({ code: 'BadPeer', peer: 2 })
+      expect(two.kinds().at(-1)).toBe('linkClosed')
+    })
   })
 
   it('closes a link of an earlier incarnation', async () => {
@@ -177,14 +192,17 @@ describe('a link acceptor', () => {
     const [a, b] = cable()
     one.add(2, 1, a)
     acceptor(hello(2, { incarnation: 5 })).add(1, 1, b)
-    await settled()
+    await settled(() => {
+      expect(one.links).toHaveLength(1)
+    })
     const [c, d] = cable()
     const ghost = acceptor(hello(2, { incarnation: 4 }))
     one.add(2, 2, c)
     ghost.add(1, 2, d)
-    await settled()
-    expect(one.links).toHaveLength(1)
-    expect(one.events.at(-1)).toMatchObject({ kind: 'linkClosed', attempt: 2 })
+    await settled(() => {
+      expect(one.links).toHaveLength(1)
+      expect(one.events.at(-1)).toMatchObject({ kind: 'linkClosed', attempt: 2 })
+    })
   })
 
   it('closes on garbage instead of a hello, which does not count as a refusal', async () => {
@@ -193,7 +211,8 @@ describe('a link acceptor', () => {
     one.add(2, 1, a)
     const garbage = new Uint8Array([255, 1, 2, 3]).buffer
     b.control.postMessage(garbage, [garbage])
-    await settled()
-    expect(one.events).toEqual([expect.objectContaining({ kind: 'linkClosed', refused: false })])
+    await settled(() => {
+      expect(one.events).toEqual([expect.objectContaining({ kind: 'linkClosed', refused: false })])
+    })
   })
 })
