@@ -67,7 +67,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: .cache/releases
-          key: releases-${{ matrix.name }}-${{ hashFiles('test/fixtures/releases/commits.json', 'scripts/previous-build.ts') }}
+          key: releases-${{ matrix.name }}-${{ hashFiles('test/fixtures/releases/commits.json', 'test/fixtures/releases/pinned/*', 'scripts/*-build.ts', 'scripts/release-parts.ts') }}
       # One stage gets the folder of Node 24. All others stay on Node 20.
       - if: matrix.needsNode24
         uses: actions/setup-node@v4
@@ -88,8 +88,6 @@ jobs:
         env:
           STAGES: ${{ matrix.stages }}
           TABKEEPER_CHROMIUM: npm
-          # npm has built the package while installing.
-          TESTS_PACKAGE_BUILT: "1"
       - name: Report the costs that exceed their estimates
         if: ${{ !cancelled() && env.TIER == 'nightly' && matrix.name == 'unit' }}
         run: sed -n 's/^COST /- /p' out/unit.log >> "$GITHUB_STEP_SUMMARY"

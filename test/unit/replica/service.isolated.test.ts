@@ -42,7 +42,9 @@ it('accepts a page of its own version, and asks any other to reload', async () =
 
 it('returns errors as data, with code and path', async () => {
   const refused = await service().start(options)
-  expect(refused).toEqual({ ok: false, error: { code: 'StorageFailed', message: 'the disk is full', path: 'log' } })
+  const message = 'the disk is full'
+  const thrown = { name: 'KeeperError', message, stack: expect.stringContaining('service.isolated.test.ts') }
+  expect(refused).toEqual({ ok: false, error: { code: 'StorageFailed', message, path: 'log', thrown } })
 })
 
 it('refuses every call but `hello` and `close` before it has started, and never throws', async () => {
