@@ -19,6 +19,9 @@ export type Library = Pick<typeof import('../../../src/index.ts'), 'Keeper' | 'N
 /** Binds a library's globals to one run, and returns it. A build serves one run at a time. */
 export type Build = (time: VirtualTime, onError: (text: unknown) => void) => Library
 
+/** Every run sees the same machine. */
+const NAVIGATOR = { hardwareConcurrency: 3 }
+
 function compile(code: string, filename: string): Build {
   let time = new VirtualTime()
   const wallTime = (): number => time.wallTime()
@@ -28,6 +31,9 @@ function compile(code: string, filename: string): Build {
     clearTimeout: (stop?: () => void) => stop?.(),
     performance: { now: () => time.now() },
     Date: new Proxy(Date, { get: (target, key) => (key === 'now' ? wallTime : Reflect.get(target, key)) }),
+    globalThis: new Proxy(globalThis, {
+      get: (target, key) => (key === 'navigator' ? NAVIGATOR : Reflect.get(target, key)),
+    }),
     // A release may add warnings, because no program depends on them.
     console: { ...console, warn: () => undefined },
   }
@@ -39,9 +45,13 @@ function compile(code: string, filename: string): Build {
   }
 }
 
+const released = new Map<Release, Build>()
+
 export function releasedBuild(release: Release): Build {
   const file = new URL(`../../fixtures/releases/${release}/in-memory.js`, import.meta.url)
-  return compile(readFileSync(file, 'utf8'), release)
+  const build = released.get(release) ?? compile(readFileSync(file, 'utf8'), release)
+  released.set(release, build)
+  return build
 }
 
 /** An edit of one source file, which must contain `from` exactly once. */
@@ -51,7 +61,16 @@ export interface Fault {
   readonly to: string
 }
 
-export async function todaysBuild(fault?: Fault): Promise<Build> {
+let today: Promise<Build> | undefined
+
+/** Builds today's sources, once for all test files of a process unless there is a fault. */
+export function todaysBuild(fault?: Fault): Promise<Build> {
+  if (fault) return buildSources(fault)
+  today ??= buildSources()
+  return today
+}
+
+async function buildSources(fault?: Fault): Promise<Build> {
   let edits = 0
   const plugin: Plugin = {
     name: 'fault',

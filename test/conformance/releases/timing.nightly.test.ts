@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { LATEST_RELEASE } from '../../fixtures/releases/releases.ts'
 import { releasedBuild } from './builds.ts'
 import { differences, observe } from './compare.ts'
+import { CASES, runsOn } from './options.ts'
 import { FAMILY_NAMES, generate } from './programs.ts'
 
 const released = releasedBuild(LATEST_RELEASE)
@@ -13,5 +14,16 @@ test.each(FAMILY_NAMES)('100 %s observe nothing that depends on timing', { timeo
     const timing = { seed: at + 2, roundTrip: 75 + ((at * 13) % 50) }
     const found = differences(await observe(released, program), await observe(released, program, timing))
     expect.soft(found, JSON.stringify({ program, timing })).toEqual([])
+  }
+})
+
+test.each(Object.entries(CASES))('the cases of %s observe nothing that depends on timing', async (_, cases) => {
+  for (const one of cases.filter((one) => runsOn(LATEST_RELEASE, one))) {
+    const before = await observe(released, one)
+    for (const timing of [
+      { seed: 2, roundTrip: 1.5 },
+      { seed: 3, roundTrip: 2.5 },
+    ])
+      expect.soft(differences(before, await observe(released, one, timing)), one.name).toEqual([])
   }
 })

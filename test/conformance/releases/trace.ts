@@ -1,5 +1,8 @@
 import { createHash } from 'node:crypto'
 
+/** The name of an observation begins with this if its value is a list of virtual times. */
+export const TIMES = 'times of '
+
 /** What a program has observed, by name. Only `append` records an order. */
 export class Trace {
   readonly seen: Record<string, unknown> = {}

@@ -9,9 +9,12 @@ interface Timer {
 /** A program that has not ended after this many timers hangs. */
 const TIMERS_MAX = 100_000
 
+const IDLE_STEP = 3_600_000
+
 /** A clock that jumps to its next timer whenever no microtask is left. */
 export class VirtualTime implements Clock {
   #now = 1
+  #idleUntil = 0
   /** The pending timers, the next one last. */
   readonly #timers: Timer[] = []
 
@@ -19,7 +22,8 @@ export class VirtualTime implements Clock {
   readonly wallTime = (): number => Date.UTC(2026, 0) + Math.floor(this.#now)
 
   readonly after = (ms: number, act: () => void): (() => void) => {
-    const timer = { at: this.#now + Math.max(0, ms), act }
+    const least = ms < 1000 ? 0 : Math.min(IDLE_STEP, this.#idleUntil - this.#now)
+    const timer = { at: this.#now + Math.max(0, ms, least), act }
     this.#timers.splice(this.#timers.findLastIndex(({ at }) => at > timer.at) + 1, 0, timer)
     return () => {
       const index = this.#timers.lastIndexOf(timer)
@@ -44,6 +48,16 @@ export class VirtualTime implements Clock {
         resolve()
       })
     })
+  }
+
+  /**
+   * Sleeps until `end`. Meanwhile new timers of a second or more fire up to an hour late, because a
+   * dispatcher's tick of one second would make a virtual day cost seconds of real time.
+   */
+  idleUntil(end: number): Promise<void> {
+    const slept = this.sleep(end - this.#now)
+    this.#idleUntil = end
+    return slept
   }
 
   /** Fires timers until `work` has settled. */

@@ -2,13 +2,13 @@
 // runners. Only this file uses the library's internals. Programs get a `Keeper`.
 import type { FramePipe } from '../../../src/base/frame-pipe.ts'
 import type { SessionHost } from '../../../src/client/hold-deadline.ts'
-import type { FileKeeper } from '../../../src/files/api.ts'
+import type { FileKeeper, KeepOptions } from '../../../src/files/api.ts'
 import type { AnyTasks, Handlers, Keeper, TaskQueue, TaskWorker } from '../../../src/index.ts'
 import type { PageState } from '../../../src/task-model/queue-context.ts'
 import type { PoolScope } from '../../../src/task-worker/pool-message.ts'
 import type { TaskQueueContext } from '../../../src/tasks/extras.ts'
 import type { Build, Library } from './builds.ts'
-import { Trace } from './trace.ts'
+import { TIMES, Trace } from './trace.ts'
 import { VirtualTime } from './virtual-time.ts'
 
 /** The circumstances of a run, on which no observation may depend. */
@@ -18,6 +18,9 @@ export interface Timing {
   /** Milliseconds from a page to the server and back. */
   readonly roundTrip: number
 }
+
+/** The library takes this many random bytes for a fraction, and more for an id. */
+const FRACTION_BYTES = 4
 
 export type Place = 'page' | 'runner'
 
@@ -30,12 +33,18 @@ export interface Page {
   /** Cuts the connection for this many milliseconds, as an election does. */
   disconnect(ms: number): void
   setState(state: PageState): void
+  setOffline(isOffline: boolean): void
 }
 
 export class World {
   readonly time = new VirtualTime()
   readonly trace = new Trace()
   readonly library: Library
+  /** How many milliseconds it takes to store a file, to make its second copy, and to fetch it. */
+  fileTimes: { readonly store: number; readonly copy: number; readonly open: number } | null = null
+  /** If set, every random fraction has this value, such as that of a backoff's jitter. */
+  fraction: number | null = null
+  filesStored = 0
   readonly #server: InstanceType<Library['MemoryServer']>
   readonly #files: FileKeeper
   #dispatcher: InstanceType<Library['LeadersDispatcher']>
@@ -43,6 +52,7 @@ export class World {
   #randomState: number
   #pages = 0
   #paused = 0
+  #stalledUntil = 0
 
   constructor(build: Build, { seed, roundTrip }: Timing) {
     this.#randomState = seed
@@ -58,7 +68,10 @@ export class World {
     return this.#randomState / 2 ** 32
   }
 
-  readonly #random = (into: Uint8Array): void => into.set(into.map(() => this.#fraction() * 256))
+  readonly #random = (into: Uint8Array): void => {
+    if (this.fraction !== null && into.length === FRACTION_BYTES) into.fill(this.fraction * 256)
+    else into.set(into.map(() => this.#fraction() * 256))
+  }
 
   #dispatch(): InstanceType<Library['LeadersDispatcher']> {
     const { time } = this
@@ -75,6 +88,27 @@ export class World {
   async pause(ms: number): Promise<void> {
     this.#paused += ms
     await this.time.sleep(ms)
+  }
+
+  /** Sleeps until this many milliseconds after the program's start. */
+  until(ms: number): Promise<void> {
+    return this.time.sleep(ms - this.time.now())
+  }
+
+  /** Like `until`, for waits of hours. Times are exact only during their first half minute. */
+  async untilMuchLater(ms: number): Promise<void> {
+    await this.until(Math.min(ms, this.time.now() + 30_000))
+    await this.time.idleUntil(ms)
+  }
+
+  /** Records that something happens now. */
+  mark(event: string): void {
+    this.trace.append(TIMES + event, Math.round(this.time.now()))
+  }
+
+  /** Holds back all frames until that time. No connection breaks. */
+  stallUntil(ms: number): void {
+    this.#stalledUntil = ms
   }
 
   /** Pauses without a leader, as while every tab is closed. */
@@ -115,8 +149,14 @@ export class World {
       host,
     })
     const changes = new EventTarget()
+    let wakeLocks = 0
     const page = {
       state: 'visible' as PageState,
+      isOffline: false,
+      keepAwake: (work: Promise<unknown>) => {
+        if (wakeLocks++ === 0) this.mark('the wake lock')
+        void Promise.allSettled([work]).then(() => --wakeLocks === 0 && this.mark('the end of the wake lock'))
+      },
       onChange: (listener: () => void, options: AddEventListenerOptions) =>
         changes.addEventListener('change', listener, options),
     }
@@ -142,7 +182,7 @@ export class World {
       keeper,
       queue,
       work: (place, module, slots = 1) =>
-        queue.worker(place === 'page' ? module() : () => this.#runner(module()), { slots }),
+        queue.worker(place === 'page' ? module() : () => this.runner(module()), { slots }),
       crash: () => {
         const { sessionId } = keeper
         backend.cut('The page has crashed.')
@@ -154,6 +194,10 @@ export class World {
       },
       setState: (state) => {
         page.state = state
+        changes.dispatchEvent(new Event('change'))
+      },
+      setOffline: (isOffline) => {
+        page.isOffline = isOffline
         changes.dispatchEvent(new Event('change'))
       },
     }
@@ -178,13 +222,30 @@ export class World {
 
   #filesOf(browser: string): FileKeeper {
     const files = this.#files
+    const transfer = async (ms: number, total: number, { signal, onProgress }: KeepOptions = {}): Promise<void> => {
+      for (const done of [total / 2, total]) {
+        await this.time.sleep(ms / 2, signal)
+        onProgress?.({ done, total })
+      }
+    }
     return {
       browser,
-      store: async (content, id) => ({ ...(await files.store(content, id)), holders: [browser] }),
-      copy: (ref) => files.copy(ref),
+      store: async (content, id, options) => {
+        if (this.fileTimes) await transfer(this.fileTimes.store, content.size, options)
+        this.filesStored++
+        return { ...(await files.store(content, id)), holders: [browser] }
+      },
+      copy: async (ref, options) => {
+        if (this.fileTimes === null) return files.copy(ref)
+        await transfer(this.fileTimes.copy, ref.size, options)
+        return { browser: 'spare', lasting: true }
+      },
       drop: (id) => files.drop(id),
       has: (ref) => files.has(ref),
-      open: (ref) => files.open(ref),
+      open: async (ref, options) => {
+        if (this.fileTimes) await transfer(this.fileTimes.open, ref.size, options)
+        return files.open(ref)
+      },
     }
   }
 
@@ -195,7 +256,7 @@ export class World {
       if (last.sentAt !== this.time.now()) {
         const acts: (() => void)[] = []
         last = { sentAt: this.time.now(), acts }
-        this.time.after(this.#latency, () => {
+        this.time.after(Math.max(this.#latency, this.#stalledUntil - this.time.now()), () => {
           for (const one of acts) one()
         })
       }
@@ -213,7 +274,7 @@ export class World {
   }
 
   /** Runs the build's `serveTasks` in this thread, behind messages that are cloned. */
-  #runner(handlers: Handlers<AnyTasks>): Worker {
+  runner(handlers: Handlers<AnyTasks>, loadTime = 0): Worker {
     const inside = new EventTarget()
     const outside = new EventTarget()
     let isAlive = true
@@ -225,7 +286,9 @@ export class World {
       this.time.after(0, () => isAlive && target.dispatchEvent(new MessageEvent('message', { data })))
     }
     const scope = Object.assign(inside, this.time.globals, { postMessage: postTo(outside), close: terminate })
-    this.library.serveTasksIn(scope as unknown as PoolScope, handlers)
+    const serve = (): void => this.library.serveTasksIn(scope as unknown as PoolScope, handlers)
+    if (loadTime === 0) serve()
+    else this.time.after(loadTime, serve)
     return Object.assign(outside, { postMessage: postTo(inside), terminate }) as unknown as Worker
   }
 }
