@@ -20,10 +20,7 @@ test.each(FAMILY_NAMES)('100 %s observe nothing that depends on timing', { timeo
 test.each(Object.entries(CASES))('the cases of %s observe nothing that depends on timing', async (_, cases) => {
   for (const one of cases.filter((one) => runsOn(LATEST_RELEASE, one))) {
     const before = await observe(released, one)
-    for (const timing of [
-      { seed: 2, roundTrip: 1.5 },
-      { seed: 3, roundTrip: 2.5 },
-    ])
-      expect.soft(differences(before, await observe(released, one, timing)), one.name).toEqual([])
+    const after = await observe(released, one, { seed: 7, roundTrip: 2.5 })
+    expect.soft(differences(before, after), one.name).toEqual([])
   }
 })

@@ -276,6 +276,27 @@ const missing =
     await world.until(9 * MINUTE)
   }
 
+/** The first task of an ordered group has the options. */
+const leadingGroup: Scene = async (world, options) => {
+  const { queue } = await world.open()
+  await queue.configure({ eachGroup: { ordered: true } })
+  await add(world, queue, { label: 'subject' }, options)
+  for (const at of numbers(3)) await add(world, queue, { label: `task ${at}` })
+  await world.until(1000)
+  await queue.worker(handlers(world), { slots: 4 })
+  await world.until(10_000)
+}
+
+/** A task fails by its options, and is then retried by hand. */
+const retriedByHand: Scene = async (world, options) => {
+  const { queue } = await world.open()
+  await queue.worker(handlers(world))
+  const task = await queue.add('run', { label: 'subject', ms: 3000, fails: true }, options)
+  await world.until(20_000)
+  await task.retry()
+  await timed(world, 'the result', () => task.result())
+}
+
 const rate = { limit: 2, per: 5000 }
 const wide = limited(12)
 const narrow = limited(1)
@@ -336,6 +357,18 @@ export const QUEUES: readonly Case[] = [
     },
   ),
   ...vary('QueueAdmin.configure', { manyDone: retaining(1003, ['done']), manyFailed: retaining(1003, ['failed']) }),
+  ...vary(
+    'TaskQueue.add',
+    { leadingGroup },
+    {
+      delay: [2500],
+      runAt: [start(2500)],
+      priority: [1],
+      requires: [{ gpu: true }],
+    },
+  ),
+  ...vary('TaskQueue.add', { leadingGroup }, {}, { base: { delay: 2500, dedup: { key: 'key', mode: 'debounce' } } }),
+  ...vary('TaskQueue.add', { retriedByHand }, { expires: [2000], timeout: [2000], retry: [2], delay: [4000] }),
   ...vary('QueueAdmin.deadLetters', { deadLetters }, { max: [2, Infinity] }),
   ...vary('QueueAdmin.pause', { pausing: pausing(null, LONG) }, { for: [5000, 0, Infinity] }),
   ...vary('QueueAdmin.pause', { pausingAgain: pausing({ for: 8000 }, 20_000) }, { for: [3000, 12_000, 30_000] }),

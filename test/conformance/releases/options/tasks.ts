@@ -198,6 +198,7 @@ function ofItems(call: string, submit: Submit): Case[] {
   const { competing, labelled, failing, crashing, trapping, slow } = scenesOf(submit)
   return [
     ...vary(call, { competing }, { priority: [-1, 1, -2, 2], group: ['own'] }),
+    ...vary(call, { competing }, {}, { base: { group: 'own', priority: 5 } }),
     ...vary(call, { labelled }, { requires: [{ gpu: true }, { gpu: true, model: 2 }, { gpu: false }, {}] }),
     ...vary(call, { failing }, { retry: [1, 0, Infinity] }),
     ...vary(call, { failing }, { 'retry.max': [2] }, { base: { retry: { backoff: 500 } } }),

@@ -102,6 +102,12 @@ const providing: Scene = async (world, options) => {
     await world.until(5000 + ms)
     pick(`${ms} ms later`)
   }
+  // Only failures within `downFor` of each other add up.
+  for (const time of [40_000, 70_100, 100_000]) {
+    await world.until(time)
+    provider.failed({ id: 'b' })
+    pick(`after a failure at ${time}`)
+  }
 }
 
 const putting: Scene = async (world, options) => {
