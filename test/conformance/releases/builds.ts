@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { compileFunction } from 'node:vm'
 import type { Plugin } from 'rolldown'
 import { buildInMemory } from '../../../scripts/in-memory-build.ts'
+import { builtFile } from '../../fixtures/releases/built.ts'
 import type { Release } from '../../fixtures/releases/releases.ts'
 import { VirtualTime } from './virtual-time.ts'
 
@@ -47,9 +48,9 @@ function compile(code: string, filename: string): Build {
 
 const released = new Map<Release, Build>()
 
+/** Needs the git history, unless the release is cached. */
 export function releasedBuild(release: Release): Build {
-  const file = new URL(`../../fixtures/releases/${release}/in-memory.js`, import.meta.url)
-  const build = released.get(release) ?? compile(readFileSync(file, 'utf8'), release)
+  const build = released.get(release) ?? compile(readFileSync(builtFile(release, 'in-memory.js'), 'utf8'), release)
   released.set(release, build)
   return build
 }

@@ -1,6 +1,7 @@
 // Runs the same generated programs on the last two releases and on today's sources. See README.md.
 import { describe, expect, test } from 'vitest'
 import { cases } from '../../fixtures/fast-check.ts'
+import { HAS_HISTORY } from '../../fixtures/releases/built.ts'
 import { LATEST_RELEASE, RECENT_RELEASES } from '../../fixtures/releases/releases.ts'
 import { type Build, type Fault, releasedBuild, todaysBuild } from './builds.ts'
 import { type Difference, observe } from './compare.ts'
@@ -21,16 +22,20 @@ const compare = async (build: Build, program: Program): Promise<Difference[]> =>
     await observe(build, program),
   )
 
-test.each(FAMILY_NAMES)(`%s behave as on ${RECENT_RELEASES.join(' and ')}`, { timeout: 1_800_000 }, async (family) => {
-  const count = Number(process.env['PROGRAMS'] ?? cases({ ci: countInCi(family), nightly: 100 }))
-  for (const program of generate(family, count)) {
-    const after = await observe(today, program)
-    for (const release of RECENT_RELEASES) {
-      const before = await observe(releasedBuild(release), program)
-      expect(unintended(release, program, before, after), `${release}: ${JSON.stringify(program)}`).toEqual([])
+test.skipIf(!HAS_HISTORY).each(FAMILY_NAMES)(
+  `%s behave as on ${RECENT_RELEASES.join(' and ')}`,
+  { timeout: 1_800_000 },
+  async (family) => {
+    const count = Number(process.env['PROGRAMS'] ?? cases({ ci: countInCi(family), nightly: 100 }))
+    for (const program of generate(family, count)) {
+      const after = await observe(today, program)
+      for (const release of RECENT_RELEASES) {
+        const before = await observe(releasedBuild(release), program)
+        expect(unintended(release, program, before, after), `${release}: ${JSON.stringify(program)}`).toEqual([])
+      }
     }
-  }
-})
+  },
+)
 
 describe('the comparison', () => {
   /** Each fault has the family that must notice it, and the observations in which it must. */
@@ -65,7 +70,7 @@ describe('the comparison', () => {
     },
   }
 
-  test.each(Object.entries(FAULTS))('fails if %s', async (_, fault) => {
+  test.skipIf(!HAS_HISTORY).each(Object.entries(FAULTS))('fails if %s', async (_, fault) => {
     const faulty = await todaysBuild(fault)
     for (const program of generate(fault.family, countInCi(fault.family)))
       if ((await compare(faulty, program)).some(({ name }) => fault.shows.test(name))) return

@@ -1,6 +1,7 @@
 // Builds one change of an option or a default at a time into today's sources, and expects the cases
 // to notice it. The faults quote source text, so they run at night.
 import { expect, test } from 'vitest'
+import { HAS_HISTORY } from '../../fixtures/releases/built.ts'
 import { LATEST_RELEASE } from '../../fixtures/releases/releases.ts'
 import { type Fault, releasedBuild, todaysBuild } from './builds.ts'
 import { observe } from './compare.ts'
@@ -47,7 +48,7 @@ const FAULTS: Readonly<Record<string, Fault & { case: string }>> = {
   },
 }
 
-test.each(Object.entries(FAULTS))('the comparison fails if %s', async (_, fault) => {
+test.skipIf(!HAS_HISTORY).each(Object.entries(FAULTS))('the comparison fails if %s', async (_, fault) => {
   const one = ALL_CASES.find(({ name }) => name === fault.case) ?? expect.fail(`There is no case "${fault.case}".`)
   const before = await observe(releasedBuild(LATEST_RELEASE), one)
   const after = await observe(await todaysBuild(fault), one)

@@ -1,6 +1,7 @@
 // Checks that each intended difference is announced, and that it occurs.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { HAS_HISTORY } from '../../fixtures/releases/built.ts'
 import { RECENT_RELEASES, RELEASES, type Release } from '../../fixtures/releases/releases.ts'
 import { releasedBuild, todaysBuild } from './builds.ts'
 import { differences, observe } from './compare.ts'
@@ -9,7 +10,7 @@ import { isBefore } from './options.ts'
 
 const guide = readFileSync(new URL('../../../docs/reference/upgrading.md', import.meta.url), 'utf8').split('\n')
 
-test.each(Object.entries(INTENDED))(
+test.skipIf(!HAS_HISTORY).each(Object.entries(INTENDED))(
   'each intended difference of %s has its row, and occurs',
   async (version, entries) => {
     const previous = RECENT_RELEASES.findLast((release) => isBefore(release, version))

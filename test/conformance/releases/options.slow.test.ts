@@ -1,6 +1,7 @@
 // Runs a fixed program for each option and default on the last two releases and on today's sources.
 // See README.md.
 import { expect, test } from 'vitest'
+import { HAS_HISTORY } from '../../fixtures/releases/built.ts'
 import { RECENT_RELEASES } from '../../fixtures/releases/releases.ts'
 import { releasedBuild, todaysBuild } from './builds.ts'
 import { differences, type Observed, observe } from './compare.ts'
@@ -20,7 +21,7 @@ async function observeToday(one: Case): Promise<Observed> {
 
 const refusals = (observed: Observed): number => JSON.stringify(observed).split('BadArguments').length
 
-test.each(Object.entries(CASES))(
+test.skipIf(!HAS_HISTORY).each(Object.entries(CASES))(
   `the options of %s behave as on ${RECENT_RELEASES.join(' and ')}`,
   { timeout: 600_000 },
   async (_, cases) => {
