@@ -636,7 +636,7 @@ export interface WorkerOptions {
    * Milliseconds within which a Web Worker's module must call `serveTasks`. Otherwise loading fails
    * with `WorkerFailed`. Only for handlers in Web Workers.
    *
-   * @defaultValue Infinity, with a warning in the console after 30 s
+   * @defaultValue Infinity, with a warning in the console after 10 s
    */
   readonly loadTimeout?: number
   /** The worker's labels, which tasks can ask for with the option `requires`. */

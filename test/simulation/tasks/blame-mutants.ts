@@ -30,16 +30,20 @@ export const BLAME_MUTANTS: readonly Mutant[] = [
     'an extra run takes any idle runner',
     edit('worker-pool', 'record.needsNewRunner === true', 'false'),
   ),
-  tested(
+  runner(
     'every-error-replaces-runner',
     'harmless errors reload the model',
-    'tasks/engines',
-    edit('runner-health', "length < ROW_MAX) return 'keep'", "length < ROW_MAX) return 'replace'"),
+    edit('runner-health', 'known !== undefined && known.left > 0', 'false'),
   ),
   runner(
     'harmless-for-ever',
-    'an error stays harmless although its task has succeeded in a new runner',
-    edit('runner-health', "remember(errors, doubt.error, 'harmful')", ''),
+    'an error is harmless again although no new runner has thrown it',
+    edit('runner-health', ' && !run.isUsed) {', ') {'),
+  ),
+  runner(
+    'long-interval-hides-broken-runner',
+    'failures in a row use up the interval of a harmless error no faster than others',
+    edit('runner-health', '2 ** (length - 1)', '1'),
   ),
   tested(
     'failures-use-reserve',

@@ -177,16 +177,32 @@ describe.each([2, 3])('with %i slots', (slots) => {
   })
 })
 
-test('an error that a success has followed costs a runner only eight times in a row', async () => {
+/** Returns the number of inputs that each runner has got. */
+const lengths = (): number[] => runners.map(({ length }) => length)
+const repeat = (count: number, ...inputs: string[]): string[] => numbers(count).flatMap(() => inputs)
+
+test('a harmless error is tested in a new runner at growing intervals', async () => {
   await work()
-  await run(['no face', 'a', ...times(12, 'no face'), 'b'])
-  expect(runners.map(({ length }) => length)).toEqual([10, 6])
+  await run(['no face', 'a', ...repeat(26, 'no face', 'no face', 'a')])
+  expect(lengths()).toEqual([10, 13, 19, 37, 5])
 })
 
-test('an error must prove harmless again if another task is the first to succeed in the new runner', async () => {
+test('a harmless error that never follows a failure costs no runner', async () => {
   await work()
-  await run(['no face', 'a', ...times(8, 'no face'), 'b', 'no face', 'no face', 'c'], { maxCrashes: 0 })
-  expect(runners.map(({ length }) => length)).toEqual([10, 3, 1])
+  await run(repeat(20, 'no face', 'a'))
+  expect(lengths()).toEqual([40])
+})
+
+test('an error is harmless again only once a new runner has thrown it', async () => {
+  await work()
+  await run(['no face', 'a', ...repeat(4, 'no face', 'no face', 'a')], { maxCrashes: 0 })
+  expect(lengths()).toEqual([10, 3, 1])
+})
+
+test('a long row of harmless errors causes one extra run', async () => {
+  await work()
+  await run(['no face', 'a', ...times(40, 'no face')])
+  expect(runners.flat()).toHaveLength(43)
 })
 
 test('after an extra run, each failure costs a runner until a run succeeds', async () => {
@@ -195,11 +211,21 @@ test('after an extra run, each failure costs a runner until a run succeeds', asy
   expect(runners.map(({ length }) => length)).toEqual([2, 1, 1, 1, 7])
 })
 
-test('an error counts again once its task has succeeded in a new runner', async () => {
+test('an error that has only seemed harmless counts again', async () => {
   await work()
   await run(['poison', 'cached'])
-  expect(await run(times(8, 'a'))).toEqual([...times(7, 'failed 1'), 'done 0'])
+  expect(await run(times(5, 'a'))).toEqual([...times(4, 'failed 1'), 'done 0'])
   expect(await run(['poison', 'cached', 'a', 'b'])).toEqual(['failed 1', 'done 0', 'failed 1', 'done 0'])
+})
+
+test('a broken engine does not outlast a long interval, which then starts to grow again', async () => {
+  await work()
+  await run(['bad', 'a', ...repeat(26, 'bad', 'bad', 'a')])
+  const ends = await run(['poison', ...times(10, 'a')])
+  expect(ends.indexOf('done 0')).toBeGreaterThan(4)
+  expect(ends.slice(8)).toEqual(times(3, 'done 0'))
+  await run(['bad', 'bad', 'a'])
+  expect(await run(['poison', ...times(4, 'a')])).toEqual([...times(4, 'failed 1'), 'done 0'])
 })
 
 test('a harmless error does not hide one that has broken the engine', async () => {
