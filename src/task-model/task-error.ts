@@ -37,10 +37,11 @@ export class TaskFailedError extends TaskError {
   constructor(
     taskId: string,
     failure: TaskFailure,
-    about: ErrorOptions & Partial<Pick<TaskFailedError, 'index' | 'log'>> = {},
+    about: ErrorOptions & Partial<Pick<TaskFailedError, 'index' | 'log'>> & { readonly job?: string | undefined } = {},
   ) {
     const file = failure.file === undefined ? '' : ` (${failure.file})`
-    super(taskId, `task ${taskId}${file} failed: ${failure.name}: ${failure.message}`, about)
+    const what = about.job === undefined ? `task ${taskId}` : `item ${about.index} of the job ${about.job}`
+    super(taskId, `${what}${file} failed: ${failure.name}: ${failure.message}`, about)
     this.index = about.index
     this.log = about.log ?? []
     this.failure = failure

@@ -17,6 +17,8 @@ class Doubler extends EventTarget {
 }
 
 const double = (n: number): number => 2 * n
+/** Like a browser's Worker, this has a built-in class, and no methods of its own. */
+const startedWorker = Object.defineProperty(new Date(), 'postMessage', { get: () => double })
 
 describe('unambiguous handler arguments are accepted', () => {
   test.each([
@@ -56,6 +58,26 @@ test.each([
 ])('%s is refused as handlers', async (_, handlers) => {
   const { queue } = await tabs.openQueue()
   expect(await tabs.errorOf(queue.worker(handlers as never))).toMatchObject({ code: 'BadArguments', path: 'handlers' })
+})
+
+test.each([
+  ['a name and a function', ['double', double], 'worker({ "double": handler })'],
+  ['a Worker that has been started', [startedWorker], '() => new Worker(…)'],
+])('the error for %s shows the right call', async (_, [handlers, options], remedy) => {
+  const { queue } = await tabs.openQueue()
+  expect(await tabs.errorOf(queue.worker(handlers as never, options as never))).toMatchObject({
+    code: 'BadArguments',
+    path: 'handlers',
+    message: expect.stringContaining(remedy),
+  })
+})
+
+test("a failed item's error names its index and its job", async () => {
+  await tabs.dispatch()
+  const { queue } = await tabs.openQueue()
+  await tabs.until(queue.worker({ double: (n) => (n === 7 ? Promise.reject(new Error('no')) : n) }))
+  const job = await tabs.until(queue.map('double', [5, 6, 7], { id: 'rows' }))
+  expect(await tabs.errorOf(job.result())).toMatchObject({ message: 'item 2 of the job rows failed: Error: no' })
 })
 
 test.each([
