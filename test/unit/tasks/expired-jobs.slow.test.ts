@@ -5,7 +5,7 @@ import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import { difference, includes, indexesOf, union } from '../../../src/task-client/jobs/spans.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, type Release } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, RELEASE_0_8, type Release } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -74,6 +74,7 @@ test('a refused import says how to start again', async () => {
 
 test.each([
   ['today', undefined],
+  ['0.8', RELEASE_0_8],
   ['0.7', RELEASE_0_7],
   ['0.6', RELEASE_0_6],
   ['0.5', RELEASE_0_5],

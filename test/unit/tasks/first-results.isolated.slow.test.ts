@@ -6,17 +6,21 @@ import { JobTracker } from '../../../src/task-client/jobs/job-tracker.ts'
 import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import { readHead } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
-import { RELEASE_0_6, RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import type { AnyTasks } from '../../../src/task-model/task-types.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
+import { RELEASE_0_6, RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 import { type FilePage, photo } from './file-queue-tabs.ts'
 
 let tabs: ExecutorTabs
 let here: FilePage
+const treeBytes = (): number => tabs.server.server.status().dataBytes
 beforeEach(async () => {
   tabs = new ExecutorTabs()
   here = await tabs.page()
   await tabs.dispatch()
-  serverLogs.add({})
+  serverLogs.add({ hasRoom: async () => true })
 })
 afterEach(async () => {
   serverLogs.clear()
@@ -43,7 +47,7 @@ test.each([
   await tabs.work('page', () => ({ work }), { slots: 4 })
   await resultsOf(300)
   expect(tabs.held).toBe(0)
-  for (const release of [undefined, RELEASE_0_6, RELEASE_0_7]) {
+  for (const release of [undefined, RELEASE_0_6, RELEASE_0_7, RELEASE_0_8]) {
     const job = await tabs.until((await tabs.page({}, tabs.browser, release)).queue.job('j'))
     expect(await tabs.until(job?.result() ?? Promise.reject())).toEqual(numbers(300).map<unknown>(work))
   }
@@ -56,14 +60,14 @@ test.each(PLACES)('in a %s, a batch ends before its results outgrow a record', a
   expect(await resultsOf(750)).toEqual(numbers(750).map(resultOf))
   expect(work).toHaveBeenCalledTimes(750)
   expect(await firstInFile()).toBeGreaterThanOrEqual(650)
-  expect(tabs.server.server.status().dataBytes).toBeLessThan(2e6)
+  expect(treeBytes()).toBeLessThan(2e6)
 })
 
 test('several workers share the megabyte', async () => {
   for (const _ of numbers(3)) await tabs.work('page', () => ({ work: text }))
   await resultsOf(2000)
   expect(await firstInFile()).toBeGreaterThanOrEqual(500)
-  expect(tabs.server.server.status().dataBytes).toBeLessThan(2e6)
+  expect(treeBytes()).toBeLessThan(2e6)
 })
 
 test.each(['without a server log', 'with spillResults'])('large batches become files %s', async (how) => {
@@ -71,6 +75,39 @@ test.each(['without a server log', 'with spillResults'])('large batches become f
   await tabs.work('page', () => ({ work: text }))
   await resultsOf(300, how === 'with spillResults' ? { spillResults: true } : {})
   expect(await firstInFile()).toBeLessThan(150)
+})
+
+test('results become files while a server log has no room, and stay again once it has', async () => {
+  serverLogs.add({ hasRoom: async () => treeBytes() < 1e6 })
+  await tabs.work('page', () => ({ work: text }))
+  for (const id of ['a', 'b']) await resultsOf(300, { id })
+  expect(await resultsOf(300)).toEqual(numbers(300).map(text))
+  expect(await firstInFile()).toBeLessThan(150)
+  expect(treeBytes()).toBeLessThan(1.5e6)
+  for (const id of ['a', 'b', 'j']) await tabs.until(here.queue.job(id).then((job) => job?.delete()))
+  await resultsOf(300)
+  expect(await firstInFile()).toBe(Number.POSITIVE_INFINITY)
+})
+
+test('results become files if a replicator does not answer', async () => {
+  serverLogs.add({ hasRoom: () => Promise.reject(new Error('its worker has ended')) })
+  await tabs.work('page', () => ({ work: text }))
+  expect(await resultsOf(300)).toEqual(numbers(300).map(text))
+  expect(await firstInFile()).toBeLessThan(150)
+})
+
+test('a worker that can ask no replicator keeps about 11 MB of batches, over all queues', async () => {
+  serverLogs.clear()
+  serverLogs.add({})
+  const { tab } = here
+  for (const n of numbers(15)) {
+    const queue = new TaskQueue<AnyTasks>({ ...tab, extras: LOADED_EXTRAS, files: tab.host }, `q${n % 3}`)
+    const worker = await tabs.until(queue.worker({ work: text }))
+    await tabs.until(queue.map('work', numbers(500)).then((job) => job.result()))
+    await tabs.until(worker.close())
+  }
+  expect(treeBytes()).toBeGreaterThan(11e6)
+  expect(treeBytes()).toBeLessThan(13.5e6)
 })
 
 test('the Blobs of a batch still share one file', async () => {

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
-import { RELEASE_0_7 } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import { AgeingTabs, DAY, Gate } from './ageing-tabs.ts'
 import { numbers } from './executor-tabs.ts'
 import { type FilePage, photo } from './file-queue-tabs.ts'
@@ -90,10 +90,13 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
   test.each([
     ['today', 'a collection', 3],
     ['today', 'an iterator', 1],
+    ['0.8', 'a collection', 3],
+    ['0.8', 'an iterator', 1],
     ['0.7', 'a collection', 3],
     ['0.7', 'an iterator', 1],
   ])('while a page of %s is adding %s, %i of three old items stay', async (release, kind, left) => {
-    const page = release === '0.7' ? await tabs.page({}, tabs.browser, RELEASE_0_7) : here
+    const page =
+      release === 'today' ? here : await tabs.page({}, tabs.browser, release === '0.8' ? RELEASE_0_8 : RELEASE_0_7)
     const inputs = [1, 2, 'slow', 4]
     await map(kind === 'a collection' ? inputs : inputs.values(), { readAhead: 1 }, page)
     await tabs.visitAfter(8)
