@@ -11,8 +11,8 @@ export interface JobState {
 const INPUTS = { adding: ', and more are being added', stored: '', incomplete: '; further inputs are missing' }
 
 /**
- * The row for one job (one handler applied to many items) in the queue panel: its progress, and a
- * button that cancels it.
+ * The row for one job (one handler applied to many items) in the queue panel: its progress,
+ * whether it is paused, and a button that cancels it.
  */
 export class JobRow {
   readonly element: HTMLElement
@@ -32,16 +32,17 @@ export class JobRow {
     this.element = h('li', {}, h('div', { class: 'task' }, head, ...(readOnly ? [] : [this.#cancel])))
   }
 
-  update({ progress: { total, open, done, failed, cancelled, inputs } }: JobState): void {
+  update({ progress: { total, open, done, failed, cancelled, inputs, paused } }: JobState): void {
     const others = Object.entries({ failed, cancelled }).flatMap(([word, count]) =>
       count > 0 ? `, ${count} ${word}` : [],
     )
     setText(
       this.#reason,
-      `${done.toLocaleString('en')} of ${plural(total, 'item')} done${others.join('')}${INPUTS[inputs]}`,
+      `${done.toLocaleString('en')} of ${plural(total, 'item')} done${others.join('')}${INPUTS[inputs]}${paused ? '; paused' : ''}`,
     )
     const isOpen = open > 0 || inputs === 'adding'
-    this.element.dataset['state'] = isOpen ? 'running' : failed > 0 ? 'failed' : cancelled > 0 ? 'cancelled' : 'done'
+    const ended = failed > 0 ? 'failed' : cancelled > 0 ? 'cancelled' : 'done'
+    this.element.dataset['state'] = !isOpen ? ended : paused ? 'waiting' : 'running'
     this.#cancel.hidden = !isOpen
   }
 }

@@ -5,9 +5,11 @@ import { onAbort } from '../../client/abort.ts'
 import type { WatchNotice } from '../../client/api.ts'
 import { FILES } from '../../files/records.ts'
 import { readHead, taskIds } from '../../task-model/job-nodes.ts'
+import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { parseRange, WRITERS } from '../../task-model/records/job-records.ts'
+import { NO_PAUSED_JOBS, pausedJobsOf } from '../../task-model/records/paused-jobs.ts'
 import type { ReportBasis, ReportContext } from '../../task-model/report-basis.ts'
 import { LIST_PAUSE, NEVER, watchReading } from '../watch-reading.ts'
 import { type ByQueue, sharedIndex, WatchedIndex } from '../watched-index.ts'
@@ -34,8 +36,10 @@ export async function* watchJobs(
     const list = sharedIndex(lists, session, paths, () => new JobList(session, paths, context))
     return list.read(session.basis as ReportBasis)
   }
+  // The index reports the changes of tasks. The paused jobs are among the queue's settings.
+  const pauseAfter = (id: string | null): number => (id === null ? LIST_PAUSE : NEVER)
   let shown: readonly ListedJob[] | undefined
-  for await (const jobs of watchReading(context, paths, { read, pause: LIST_PAUSE, pauseAfter: () => NEVER, signal })) {
+  for await (const jobs of watchReading(context, paths, { read, pause: LIST_PAUSE, pauseAfter, signal })) {
     if (jobs.length !== shown?.length || jobs.some((job, at) => job !== shown?.[at])) yield [...jobs]
     shown = jobs
   }
@@ -56,6 +60,7 @@ class JobList extends WatchedIndex {
   /** The jobs whose progress may have changed, each with the ids of its changed tasks. */
   readonly #outdated = new Map<Entry, string[]>()
   readonly #readings = new Set<ReportBasis>()
+  #paused = NO_PAUSED_JOBS
 
   constructor(session: QueueContext, paths: QueuePaths, lasting: QueueContext) {
     super(session, paths, [paths.tasks, WRITERS, ...(session.files ? [FILES] : [])])
@@ -91,6 +96,15 @@ class JobList extends WatchedIndex {
     const ids = this.#outdated.get(entry) ?? []
     this.#outdated.set(entry, ids)
     return ids
+  }
+
+  protected override async readFirst(): Promise<void> {
+    const before = this.#paused
+    this.#paused = pausedJobsOf(await readNode(this.context.client, this.paths.root))
+    for (const prefix of [...before, ...this.#paused]) {
+      const entry = before.has(prefix) === this.#paused.has(prefix) ? undefined : this.#ownerOf(`${prefix}0`)
+      if (entry !== undefined) this.#outdate(entry)
+    }
   }
 
   protected async update(hasGap: boolean): Promise<void> {
@@ -141,6 +155,7 @@ class JobList extends WatchedIndex {
     const { job, tracker, listed } = entry
     try {
       await reading
+      tracker.isPaused = this.#paused.has(job.key.prefix)
       const progress = tracker.expectedProgress
       if (JSON.stringify(progress) !== JSON.stringify(listed?.progress)) entry.listed = { job, progress }
     } catch (error) {
