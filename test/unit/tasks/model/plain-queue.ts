@@ -3,11 +3,13 @@
 
 /** An assignment may be this many milliseconds older than the start of its handler. */
 const SLACK = 300
+/** After a pause, a batch may run for 300 ms, and a guest may have had it for a second. */
+const BATCH_SLACK = 1400
 /** Every ended task is kept for this many milliseconds. */
 const KEPT = 10_000
 
 export type Outcome = 'open' | 'done' | 'failed' | 'cancelled' | 'deleted'
-export type Rule = 'once' | 'kept' | 'order' | 'order of calls' | 'start' | 'outcome' | 'chain' | 'ends'
+export type Rule = 'once' | 'kept' | 'order' | 'order of calls' | 'start' | 'outcome' | 'chain' | 'ends' | 'pause'
 
 export interface Terms {
   readonly id: string
@@ -46,6 +48,10 @@ export class PlainQueue {
   /** The tasks in the order of their calls. */
   readonly tasks = new Map<string, Task>()
   isPaused = false
+  /** When each paused job was paused. */
+  readonly pausedJobs = new Map<string, number>()
+  /** Since when the leader has been one that can pause jobs. */
+  pausesSince = 0
   readonly #settings: Settings
   readonly #now: () => number
 
@@ -126,6 +132,25 @@ export class PlainQueue {
       if (this.#isOrdered(task)) this.#checkTurn(task)
     }
     task.hasBegun = true
+  }
+
+  /** Checks the start of an item of this job. */
+  startItem(job: string, isBatched: boolean): void {
+    const since = Math.max(this.pausedJobs.get(job) ?? Number.POSITIVE_INFINITY, this.pausesSince)
+    this.require(
+      this.#now() < since + (isBatched ? BATCH_SLACK : SLACK),
+      'pause',
+      `an item of the paused ${job} starts`,
+    )
+  }
+
+  /** Checks what a job reports. If it has open items, the reason must say whether the pause holds. */
+  reported(job: string, { paused, open, reason }: { paused?: true; open: number; reason: string }): void {
+    const isPaused = this.pausedJobs.has(job)
+    this.require(paused === (isPaused || undefined), 'pause', `${job} has paused: ${paused}`)
+    const isIgnored = isPaused && this.pausesSince > this.#now()
+    const isRight = reason.startsWith('paused') === isPaused && reason.includes('leader runs') === isIgnored
+    this.require(open === 0 || isRight, 'pause', `${job} reports: ${reason}`)
   }
 
   finish(id: string, how: 'returned' | 'threw'): void {

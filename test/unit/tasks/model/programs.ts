@@ -93,11 +93,38 @@ export const ADDING_PROGRAM = fc.record({
   steps: fc.array(fc.oneof(ADD, ADD, ITEMS), { minLength: 3, maxLength: 7, size: 'max' }),
 })
 
+/** A job of short items, which share batches, and which guests can run too. */
+const ROWS = fc.record({ kind: oneOf('rows'), source: oneOf('collection', 'iterator'), takes: oneOf(100, 400) })
+
+/** A new page pauses or resumes a job, and closes. */
+const HOLD = fc.record({ kind: oneOf('pause job', 'pause job', 'resume job'), which })
+
+const PAUSING_STEP = fc.oneof(
+  { weight: 3, arbitrary: ROWS },
+  { weight: 2, arbitrary: ITEMS },
+  { weight: 6, arbitrary: HOLD },
+  { weight: 2, arbitrary: fc.record({ kind: oneOf('row worker'), place: oneOf('page', 'Web Worker', 'guest') }) },
+  { weight: 1, arbitrary: fc.record({ kind: oneOf('reload'), names: oneOf('a', 'ab') }) },
+  { weight: 2, arbitrary: fc.record({ kind: oneOf('leader'), release: oneOf('0.7', '0.8', '0.8', 'today', 'today') }) },
+  { weight: 4, arbitrary: fc.record({ kind: oneOf('pass'), ms: oneOf(1000, 3000) }) },
+  { weight: 4, arbitrary: STEP },
+)
+
+/** Programs that pause jobs, among guests, reloads and leaders of earlier releases. */
+export const PAUSING_PROGRAM = fc.record({
+  ...SETTINGS,
+  ordered: oneOf<string[]>(['g'], [], []),
+  steps: fc
+    .tuple(ROWS, fc.array(PAUSING_STEP, { minLength: 8, maxLength: 18, size: 'max' }))
+    .map(([rows, steps]) => [rows, ...steps]),
+})
+
 type Generated<A> = A extends { generate(...args: never[]): { value: infer T } } ? T : never
-export type Program = Generated<typeof PROGRAM>
-export type Step = Generated<typeof STEP>
+export type Program = Generated<typeof PAUSING_PROGRAM>
+export type Step = Generated<typeof PAUSING_STEP>
 export type AddStep = Generated<typeof ADD>
 export type TaskStep = Generated<typeof TASK>
 export type ItemsStep = Generated<typeof ITEMS>
 export type ChainStep = Generated<typeof CHAIN>
+export type RowsStep = Generated<typeof ROWS>
 export type MapStep = Generated<typeof MAP>
