@@ -6,7 +6,7 @@ import { useTool } from './tool.ts'
 /** The estimate uses about this many seconds, so that it follows devices that join or leave. */
 const SAMPLES = 60
 
-export function Progress({ totals, here }: { totals: Totals; here: Situation }) {
+export function Progress({ totals, here, isPaused }: { totals: Totals; here: Situation; isPaused?: boolean }) {
   const { words } = useTool()
   const { total, open, done, failed } = totals
   return (
@@ -17,7 +17,7 @@ export function Progress({ totals, here }: { totals: Totals; here: Situation }) 
           {done} of {total} {words.item}s {words.done}
           {failed > 0 && `, ${failed} failed`}.
         </p>
-        {open > 0 && <TimeLeft open={open} ended={done + failed} />}
+        {open > 0 && (isPaused ? <p>Paused on all devices.</p> : <TimeLeft open={open} ended={done + failed} />)}
         <p className="hint">{closingAdvice(totals, here, words)}</p>
       </div>
     </>

@@ -1,4 +1,5 @@
 // Saves the album as a ZIP file. A download that starts during a job ends with its last photo.
+// Of a paused job, it has the photos that are done.
 import { downloadZip } from 'client-zip'
 import { useState } from 'react'
 import { Action } from '../common/action.tsx'
@@ -30,11 +31,13 @@ export function Download({ album }: { album: readonly Selection[] }) {
     }
     async function* entries() {
       report()
-      for (const selection of await withNames(album))
-        for await (const { index, value } of converted(selection, stop.signal)) {
+      for (const selection of await withNames(album)) {
+        const { paused, open } = selection.listed!.progress
+        for await (const { index, value } of converted(selection, stop.signal, { wait: !paused || open === 0 })) {
           report()
           yield { name: takeName(pathOf(selection, index), names), input: value }
         }
+      }
     }
     try {
       await save(() => downloadZip(entries()))

@@ -10,7 +10,17 @@ import { type Chosen, Picker } from '../common/picker.tsx'
 import { Progress } from '../common/progress.tsx'
 import { count, totalsOf } from '../common/status.ts'
 import { useTool } from '../common/tool.ts'
-import { addFiles, clear, DEFAULT_SETTINGS, type Listed, pathOf, QUEUE, retry, type Selection } from './album.ts'
+import {
+  addFiles,
+  clear,
+  DEFAULT_SETTINGS,
+  type Listed,
+  openJobs,
+  pathOf,
+  QUEUE,
+  retry,
+  type Selection,
+} from './album.ts'
 import { Download } from './download.tsx'
 import { type Savings, savingsText, useSavings } from './savings.ts'
 import { SettingsFields } from './settings.tsx'
@@ -43,6 +53,9 @@ export function Photos({ keeper }: { keeper: Keeper }) {
     withPhotos.map(({ listed }) => listed!.progress),
     total,
   )
+  const running = openJobs(jobs, { paused: false })
+  const paused = openJobs(jobs, { paused: true })
+  const isPaused = paused.length > 0 && running.length === 0
 
   const [adding, setAdding] = useState(0)
   const isAdding = adding > 0
@@ -75,9 +88,11 @@ export function Photos({ keeper }: { keeper: Keeper }) {
             sample={SAMPLE}
             add={add}
           />
-          {total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers }} />}
+          {total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers }} isPaused={isPaused} />}
           <p id="savings">{savingsText(album.flatMap(({ key }) => savings[key] ?? []))}</p>
           <div className="buttons">
+            {running.length > 0 && <Action run={() => Promise.all(running.map((job) => job.pause()))}>Pause</Action>}
+            {paused.length > 0 && <Action run={() => Promise.all(paused.map((job) => job.resume()))}>Continue</Action>}
             {totals.done > 0 && <Download album={withPhotos} />}
             {totals.failed > 0 && <Action run={() => retry(withPhotos)}>Retry failures</Action>}
             {album.length > 0 && <Action run={confirmClear}>Clear</Action>}
@@ -87,7 +102,7 @@ export function Photos({ keeper }: { keeper: Keeper }) {
         <Devices
           keeper={keeper}
           devices={devices}
-          totals={totals}
+          totals={isPaused ? { ...totals, open: 0 } : totals}
           isWorking={isSwitchedOn}
           setWorking={setSwitchedOn}
         />

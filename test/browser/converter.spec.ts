@@ -119,6 +119,30 @@ test('the photo converter takes more photos during a job, lets a device leave, a
     expect((await shown(files.get(`${at + 1}.webp`))).equals(await shown(buffer)), name).toBe(true)
 })
 
+test('the photo converter pauses across a reload, and continues', async ({ applications, openPage }, info) => {
+  const page = await openPage(`${applications}/examples/convert-photos/`)
+  const status = page.getByRole('status')
+  const input = page.getByLabel('Choose photos')
+  await input.setInputFiles(await drawPhotos(page, 2))
+  await expect(status).toContainText('2 of 2 photos converted')
+  await page.getByLabel('Convert on this device').uncheck()
+  await expect(page.getByRole('list', { name: 'Devices' })).toContainText('paused')
+  await input.setInputFiles(await Promise.all(['a.jpg', 'b.jpg', 'c.jpg'].map((name) => photo(name))))
+  await expect(status).toContainText(/2 of 5 .* so you can reload/)
+  await press(page, 'Pause')
+  await expect(status).toContainText('Paused on all devices')
+  // The reload switches this device on again.
+  await page.reload()
+  await expect(page.getByRole('list', { name: 'Devices' })).toContainText('ready')
+  await page.waitForTimeout(2000)
+  await expect(status).toContainText('2 of 5 photos converted.Paused on all devices')
+  await page.screenshot({ path: info.outputPath('paused.png') })
+  expect((await downloadWhole(page)).size).toBe(2)
+  await press(page, 'Continue')
+  await expect(status).toContainText('5 of 5 photos converted')
+  await expect(page.getByRole('button', { name: /Pause|Continue/ })).toHaveCount(0)
+})
+
 test('the photo converter resumes interrupted adding, and cancels a download @slow', async ({
   applications,
   openPage,
