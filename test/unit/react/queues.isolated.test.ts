@@ -1,8 +1,18 @@
 import { act } from 'react'
 import { afterEach, beforeEach, expect, expectTypeOf, test } from 'vitest'
-import type { TaskType } from '../../../src/index.ts'
+import type { AnyTasks, ListedJob, TaskType } from '../../../src/index.ts'
 import { keeperEvent } from '../../../src/keeper/events.ts'
-import { useBatch, useJob, useKeeperState, useTask, useTasks, useValue, useWorker } from '../../../src/react/index.ts'
+import {
+  type Jobs,
+  useBatch,
+  useJob,
+  useJobs,
+  useKeeperState,
+  useTask,
+  useTasks,
+  useValue,
+  useWorker,
+} from '../../../src/react/index.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { Stage } from './stage.ts'
 
@@ -15,6 +25,41 @@ beforeEach(async () => {
   keeper = await stage.keeper()
 })
 afterEach(() => stage.close())
+
+function useJobsWithTypes<Out>(
+  typed: TaskQueue<{ half: TaskType<number, number> }>,
+  untyped: TaskQueue<AnyTasks>,
+): unknown {
+  expectTypeOf(useJobs(typed).jobs).toEqualTypeOf<readonly ListedJob<unknown, number>[]>()
+  expectTypeOf(useJobs('q')).toEqualTypeOf<Jobs>()
+  expectTypeOf(useJobs<string>(typed)).toEqualTypeOf<Jobs<string>>()
+  expectTypeOf(useJobs<string, Blob>(typed)).toEqualTypeOf<Jobs<string, Blob>>()
+  expectTypeOf(useJobs<string, Out>(untyped)).toEqualTypeOf<Jobs<string, Out>>()
+  const annotated: [Jobs, Jobs<string>, Jobs<string, number>, Jobs<string, Out>, Jobs<string, Blob>] = [
+    useJobs(typed),
+    useJobs(typed),
+    useJobs(typed),
+    useJobs(untyped),
+    useJobs(null),
+  ]
+  return annotated
+}
+void useJobsWithTypes
+
+test('the hooks of jobs show a pause while it lasts', async () => {
+  const queue = new TaskQueue<AnyTasks>(keeper.tab, 'q')
+  const job = await stage.until(queue.map('work', [1], { id: 'job' }))
+  const page = await stage.show(keeper, () => ({ one: useJob(queue, 'job'), all: useJobs(queue) }))
+  await stage.until(job.pause())
+  await stage.pass(3000)
+  expect(page.now.one).toMatchObject({ progress: { paused: true }, reason: 'paused: resume() continues the job' })
+  expect(page.now.all.jobs).toMatchObject([{ progress: { paused: true } }])
+  await stage.until(job.resume())
+  await stage.pass(500)
+  expect(page.now.one.progress).not.toHaveProperty('paused')
+  expect(page.now.all.jobs[0]?.progress).toEqual(page.now.one.progress)
+  await page.unmount()
+})
 
 test('hooks take a queue with its types and schemas, also a new object in each render', async () => {
   const validate = (value: unknown) =>
