@@ -1,5 +1,5 @@
 // Warns when the application has waited for ten seconds because no worker has the name of a task.
-// All waits for one name share a timer, and read nothing while the workers stay the same.
+// All waits for one name share a timer, and read nothing while nothing changes.
 import { swallow } from '../base/debug.ts'
 import { probablyMeant } from '../base/probably-meant.ts'
 import type { ZnodeClient } from '../client/api.ts'
@@ -10,19 +10,20 @@ import { untilTrue, type Watch } from '../recipes/node-change.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import { QueueFacts } from '../task-model/queue-facts.ts'
 import { QueuePaths } from '../task-model/queue-paths.ts'
+import { noHandlerFor } from './task-report.ts'
+import { watchReading } from './watch-reading.ts'
 
 /** How long a name may lack a worker without a warning, in milliseconds. */
 const PATIENCE = 10_000
-
-/** The reason in the report of a task whose name no worker has. */
-export const noHandlerFor = (name: string): string => `no worker has a handler for ${name}`
+/** Of the waits for one name, this many of the oldest and of the newest are examined. */
+const SAMPLED = 4
 
 interface Wait {
   readonly queue: string
   /** The name of the awaited task, or of the awaited job's tasks. */
   readonly name: string
   /** Resolves with the reason in its report. */
-  readonly reason: (paths: QueuePaths) => Promise<string>
+  readonly reason: (session: QueueContext, paths: QueuePaths) => Promise<string>
 }
 
 interface NameWaits {
@@ -66,7 +67,7 @@ async function look(
   context: QueueContext,
   paths: QueuePaths,
   name: string,
-  waits: Set<Wait>,
+  waits: ReadonlySet<Wait>,
   signal: AbortSignal,
 ): Promise<void> {
   const { client, clock } = context
@@ -79,23 +80,27 @@ async function look(
     patience = PATIENCE
     return false
   }
+  // A task may wait for another cause, such as its start time or a pause.
+  const read = async (session: QueueContext) => {
+    const all = [...waits]
+    const sample = new Set([...all.slice(0, SAMPLED), ...all.slice(-SAMPLED)])
+    // A task that was deleted has no report, and its wait is about to end.
+    const reasons = await Promise.all([...sample].map((wait) => wait.reason(session, paths).catch(swallow(''))))
+    return { isCause: reasons.some((reason) => reason.endsWith(noHandlerFor(name))), names: await readNames() }
+  }
+  const reading = { read, pause: PATIENCE, pauseAfter: () => PATIENCE, signal }
   for (; ; patience = PATIENCE) {
     await untilTrue(client, hasNoWorker, signal)
     await sleep(clock, patience, signal)
-    const [wait] = waits
-    if (wait === undefined) return
-    // A task may wait for another cause, such as its start time, so the waits take turns.
-    waits.delete(wait)
-    waits.add(wait)
-    // A task that was deleted has no report, and its wait is about to end.
-    const reason = await wait.reason(paths).catch(swallow(''))
-    if (!reason.endsWith(noHandlerFor(name))) continue
-    const similar = probablyMeant(name, Object.fromEntries((await readNames()).map((other) => [other, ''])))
-    if (signal.aborted || similar === name) continue
-    const remedy =
-      similar === null ? 'start one with queue.worker, in this page or another' : `did you mean ${similar}?`
-    return warnOnce(
-      `a result of the queue ${paths.name} has been awaited for ${PATIENCE / 1000} s, and ${noHandlerFor(name)}: ${remedy}`,
-    )
+    for await (const { isCause, names } of watchReading(context, paths, reading)) {
+      if (names.includes(name)) break
+      if (isCause) return warnOnce(warning(paths.name, name, names))
+    }
   }
+}
+
+function warning(queue: string, name: string, names: readonly string[]): string {
+  const similar = probablyMeant(name, Object.fromEntries(names.map((other) => [other, ''])))
+  const remedy = similar === null ? 'start one with queue.worker, in this page or another' : `did you mean ${similar}?`
+  return `a result of the queue ${queue} has been awaited for ${PATIENCE / 1000} s, and ${noHandlerFor(name)}: ${remedy}`
 }

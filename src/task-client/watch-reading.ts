@@ -10,7 +10,7 @@ import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { ReportBasis, type ReportContext } from '../task-model/report-basis.ts'
-import { onAwaited } from './wait-for-end.ts'
+import { onAwaited } from './awaited.ts'
 import { watchBelow } from './watch-below.ts'
 
 export const NEVER: number = Number.POSITIVE_INFINITY

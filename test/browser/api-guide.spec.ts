@@ -30,7 +30,7 @@ async function serveApi() {
     const at = performance.now()
     const status = statusFor(row, at)
     requests.push({ row, key: request.headers['idempotency-key'], at, status })
-    return response.writeHead(status, { ...CORS, 'retry-after': BAN_SECONDS }).end(row.toUpperCase())
+    return response.writeHead(status, { ...CORS, 'retry-after': String(BAN_SECONDS) }).end(row.toUpperCase())
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return {

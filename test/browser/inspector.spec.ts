@@ -106,6 +106,22 @@ test('it needs no exception from a strict policy, and fits a phone', async ({ co
   }
 })
 
+test('it shows that a job is paused', async ({ context }) => {
+  const page = await openWith(context, '<main></main>')
+  await page.evaluate(async () => {
+    const [{ TestEnsemble }, { showInspector }] = await Promise.all([
+      import('../../src/testing/index.ts'),
+      import('../../src/inspector/index.ts'),
+    ])
+    const keeper = await new TestEnsemble().open()
+    const job = await keeper.queue('rows').map('ask', [1, 2])
+    await Promise.all([job.added, job.pause()])
+    showInspector(document.querySelector('main') as Element, keeper)
+  })
+  await page.getByRole('tab', { name: 'Queues' }).click()
+  await expect(page.getByRole('list', { name: 'Jobs' })).toContainText('0 of 2 items done; paused')
+})
+
 test('the example of the guide shows it, and closes it', async ({ context }) => {
   const [example] = blocksOf('test/browser/inspector.spec.ts', 'docs/reference/inspector.md', 1)
   const imports = { tabkeeper: '/src/index.ts', 'tabkeeper/inspector': '/src/inspector/index.ts' }

@@ -36,10 +36,8 @@ export async function* watchJobs(
     const list = sharedIndex(lists, session, paths, () => new JobList(session, paths, context))
     return list.read(session.basis as ReportBasis)
   }
-  // The index reports the changes of tasks. The paused jobs are among the queue's settings.
-  const pauseAfter = (id: string | null): number => (id === null ? LIST_PAUSE : NEVER)
   let shown: readonly ListedJob[] | undefined
-  for await (const jobs of watchReading(context, paths, { read, pause: LIST_PAUSE, pauseAfter, signal })) {
+  for await (const jobs of watchReading(context, paths, { read, pause: LIST_PAUSE, pauseAfter: () => NEVER, signal })) {
     if (jobs.length !== shown?.length || jobs.some((job, at) => job !== shown?.[at])) yield [...jobs]
     shown = jobs
   }
@@ -61,9 +59,11 @@ class JobList extends WatchedIndex {
   readonly #outdated = new Map<Entry, string[]>()
   readonly #readings = new Set<ReportBasis>()
   #paused = NO_PAUSED_JOBS
+  /** True if the queue's root node, which lists the paused jobs, has changed. */
+  #hasNewSettings = false
 
   constructor(session: QueueContext, paths: QueuePaths, lasting: QueueContext) {
-    super(session, paths, [paths.tasks, WRITERS, ...(session.files ? [FILES] : [])])
+    super(session, paths, [paths.root, WRITERS, ...(session.files ? [FILES] : [])])
     this.#lasting = lasting
   }
 
@@ -84,8 +84,11 @@ class JobList extends WatchedIndex {
     } else if (path.startsWith(WRITERS)) {
       const [queue, job = ''] = name.split('~')
       if (queue === this.paths.name && job !== '') this.#changed.add(job)
-    } else if (type === 'NodeCreated' || this.#jobs.has(name) || parseRange(name) !== null) this.#changed.add(name)
-    if (this.#changed.size + this.#outdated.size > 0) for (const reading of this.#readings) reading.onOutdated()
+    } else if (path === this.paths.root) this.#hasNewSettings = true
+    else if (!path.startsWith(this.paths.tasks)) return
+    else if (type === 'NodeCreated' || this.#jobs.has(name) || parseRange(name) !== null) this.#changed.add(name)
+    const isOutdated = this.#hasNewSettings || this.#changed.size + this.#outdated.size > 0
+    if (isOutdated) for (const reading of this.#readings) reading.onOutdated()
     if (this.#changed.size < CHANGES_MAX) return
     this.#changed.clear()
     this.hasGap = true
@@ -98,7 +101,8 @@ class JobList extends WatchedIndex {
     return ids
   }
 
-  protected override async readFirst(): Promise<void> {
+  async #readPauses(): Promise<void> {
+    this.#hasNewSettings = false
     const before = this.#paused
     this.#paused = pausedJobsOf(await readNode(this.context.client, this.paths.root))
     for (const prefix of [...before, ...this.#paused]) {
@@ -109,6 +113,7 @@ class JobList extends WatchedIndex {
 
   protected async update(hasGap: boolean): Promise<void> {
     const { client } = this.context
+    if (hasGap || this.#hasNewSettings) await this.#readPauses()
     let ids = [...this.#changed]
     this.#changed.clear()
     if (hasGap) ids = [...this.#jobs.keys(), ...(await taskIds(client, this.paths, ''))]

@@ -37,7 +37,8 @@ test('hooks share one scan, make no request while nothing changes, and then show
     useTasks('q', { order: 'added', limit: 3 }).tasks.at(-1)?.reason,
     useJob('q', 'job').reason,
   ])
-  await pass(8)
+  // After ten seconds, the wait for the job has looked once whether it only lacks a worker.
+  await pass(12)
   expect(page.now).toEqual(Array(4).fill(expect.stringContaining('behind t0')))
   expect(requests().filter((one) => one.endsWith('/t150'))).toHaveLength(1)
   await pass(40)

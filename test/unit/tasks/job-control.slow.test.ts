@@ -321,6 +321,15 @@ describe('a wait for a name that no worker has', () => {
     await tabs.until(waiting)
   })
 
+  test('warns once a delayed task is due', async () => {
+    const task = await tabs.until(here.queue.add('later', 1, { delay: 30_000 }))
+    const waiting = task.result({ timeout: 40_000 })
+    await tabs.pass(28_000, 500)
+    expect(warn).not.toHaveBeenCalled()
+    expect(await tabs.codeOf(waiting)).toBe('Timeout')
+    expect(warn).toHaveBeenCalledOnce()
+  })
+
   test('does not warn of another cause, and warns once the last worker has left', async () => {
     await tabs.work('page', () => ({ slow: (_, { signal }) => sleep(here.tab.clock, 1e6, signal) }))
     const stop = new AbortController()
