@@ -18,7 +18,7 @@ export function Progress({ totals, here, isPaused }: { totals: Totals; here: Sit
           {failed > 0 && `, ${failed} failed`}.
         </p>
         {open > 0 && (isPaused ? <p>Paused on all devices.</p> : <TimeLeft open={open} ended={done + failed} />)}
-        <p className="hint">{closingAdvice(totals, here, words)}</p>
+        <p className="hint">{closingAdvice(isPaused ? { ...totals, open: 0 } : totals, here, words)}</p>
       </div>
     </>
   )

@@ -251,7 +251,17 @@ describe('a batch', () => {
     expect(work.mock.calls.slice(0, 300).filter(([n]) => n === 1)).toHaveLength(100)
   })
 
-  test('stays one task without writes while its items are short, whatever they report', async () => {
+  test('keeps an order that is set after map, and stops at a failure', async () => {
+    const job = await map('work', numbers(100), { group: 'g' })
+    await tabs.until(job.added)
+    await tabs.until(here.queue.configure({ groups: { g: { ordered: true, stopOnFailure: true } } }))
+    const work = vi.fn((n: number) => (n === 83 ? Promise.reject(new Error('bad')) : taking(100)(n)))
+    await tabs.work('page', () => ({ work }), { slots: 4 })
+    await tabs.pass(15_000)
+    expect(work.mock.calls.map(([n]) => n)).toEqual(numbers(84))
+  })
+
+  test('stays one task while its items are short, whatever they report', async () => {
     const job = await map('work', numbers(300))
     await tabs.until(job.added)
     await tabs.until(here.queue.configure({ concurrency: 1 }))
