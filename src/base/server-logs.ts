@@ -3,7 +3,7 @@
 const KEY: unique symbol = Symbol.for('tabkeeper:serverLogs')
 
 /** What a task worker may ask a replicator. */
-type ServerLog = object & {
+interface ServerLog {
   /**
    * Resolves with true if the tree takes less than `TREE_SHARE` of the quota.
    *
