@@ -1,8 +1,9 @@
 // The rules by which retention keeps and deletes a job as a whole.
 
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import { AgeingTabs, DAY, Gate } from './ageing-tabs.ts'
 import { numbers } from './executor-tabs.ts'
@@ -171,6 +172,59 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
     expect(await tabs.until((await map([7], { keepFor: DAY })).result())).toEqual([7])
     await tabs.visitAfter(1)
     expect([await stored(), await tabs.countFiles(here)]).toEqual([[false, 1], 0])
+  })
+
+  test('other inputs replace a job that only a failed item keeps, every month', async () => {
+    const warning = captureWarnings()
+    await map(['file', 'bad'], { shared: 0 })
+    for (const month of [1, 2]) {
+      await tabs.visitAfter(6.9)
+      await expect(map([month, 'bad'], { shared: month })).rejects.toMatchObject({ code: 'NodeExists' })
+      await tabs.visitAfter(24)
+      const job = await map([month, 'bad'], { shared: month })
+      expect((await tabs.until(job.results().next())).value).toMatchObject({ value: month })
+    }
+    await tabs.visitAfter(1)
+    // The failed items of the replaced jobs stay as dead letters.
+    expect([await stored(), await tabs.countFiles(here)]).toEqual([[true, 4], 0])
+    expect(warning).not.toHaveBeenCalled()
+  })
+
+  test.each([
+    ['today', undefined],
+    ['0.8', RELEASE_0_8],
+    ['0.7', RELEASE_0_7],
+  ])('until then it stays whole, and the same inputs resume it, in a page of %s', async (_, release) => {
+    await map(['file', 'bad'])
+    await tabs.visitAfter(400)
+    const parts = await tabs.partsOf(here, 'j')
+    const job = await map(['file', 'bad'], {}, await tabs.page({}, tabs.browser, release))
+    expect(await tabs.until(job.progress())).toMatchObject({ done: 1, failed: 1 })
+    await tabs.visitAfter(1, RELEASE_0_8)
+    expect([await tabs.partsOf(here, 'j'), await tabs.countFiles(here)]).toEqual([parts, 1])
+  })
+
+  test('two pages that replace such a job share the new one, also under another name', async () => {
+    await map([1, 'bad'])
+    await tabs.visitAfter(31)
+    const other = vi.fn((input: unknown) => input)
+    await tabs.until(here.queue.worker({ other }))
+    const results = [here, await tabs.page()].map(async ({ queue }) => {
+      const job = await queue.map('other', [7], { id: 'j' })
+      return job.result()
+    })
+    expect(await tabs.until(Promise.all(results))).toEqual([[7], [7]])
+    expect(other).toHaveBeenCalledOnce()
+  })
+
+  test.each([
+    ["is within the queue's limits", { keep: 100 }],
+    ['stops a group', { keep: 0, eachGroup: { ordered: true, stopOnFailure: true } }],
+  ])('other inputs do not replace a job with a failed item that %s', async (_, config) => {
+    await tabs.until(here.queue.configure(config))
+    await map([1, 'bad'], { group: 'g' })
+    await tabs.visitAfter(400)
+    await expect(map([7])).rejects.toMatchObject({ code: 'NodeExists' })
   })
 
   test('a cancelled job in a quiet queue frees its input files, and keeps its results', async () => {
