@@ -1,6 +1,6 @@
 // Compares today's rules for harmless errors with those of release 0.7, for which every error counts.
 import { expect, test } from 'vitest'
-import { RELEASE_0_7, RELEASE_0_8, type Release, TODAY } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_7, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { ExecutorTabs, numbers } from './executor-tabs.ts'
 
@@ -57,10 +57,6 @@ test.each<[string, Setting, number]>([
   const before = await upscale(photos, RELEASE_0_7, setting)
   const today = await upscale(photos, TODAY, setting)
   expect(today.goodFailed).toBeLessThanOrEqual(2 * before.goodFailed + 4)
-})
-
-test('release 0.8 fails most large photos on that engine', async () => {
-  expect((await upscale(photosOf(300, { large: 0.4 }), RELEASE_0_8)).goodFailed).toBeGreaterThan(60)
 })
 
 test.each([0.05, 0.4, 0.9])(

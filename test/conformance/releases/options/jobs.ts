@@ -178,6 +178,7 @@ export const JOBS: readonly Case[] = [
   ...vary(call, { aging: aging('done') }, { keepFor: [HOUR, 0, 30 * DAY, Infinity] }),
   ...vary(call, { agingIncomplete: aging('incomplete') }, { keepFor: [400 * DAY, HOUR] }),
   ...vary('Job.results', { results }, { ordered: [true, false], signal: [abortsAt(1500), ABORTED] }),
+  ...vary('Job.results', { results }, { wait: [false, true] }, { since: '0.9' }),
   ...vary('Job.cancel', { cancelling: cancelling('job') }, { reason: ['by the user'] }),
   ...vary('TaskHandle.cancel', { cancelling: cancelling('task') }, { reason: ['by the user'] }),
   ...vary('TaskHandle.result', { fetching: fetching('result') }, FETCHES),
