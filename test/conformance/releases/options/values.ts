@@ -108,6 +108,11 @@ const providing: Scene = async (world, options) => {
     provider.failed({ id: 'b' })
     pick(`after a failure at ${time}`)
   }
+  // The time of being down counts from the last failure.
+  for (const time of [129_900, 130_100]) {
+    await world.until(time)
+    pick(`at ${time}`)
+  }
 }
 
 const putting: Scene = async (world, options) => {
