@@ -8,8 +8,15 @@ import type { AskOffline } from '../client/offline-reads.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { Port } from '../transport/port-byte-channel.ts'
 import type { SetAsideCopies } from './admin/set-aside.ts'
-import type { Inspection } from './api.ts'
+import type { Inspection, KeeperEvents } from './api.ts'
 import type { Invitation } from './joining/invitation-text.ts'
+
+/** Receives the events that a keeper emits to the application. */
+export interface TabListener {
+  ensemble(change: KeeperEvents['ensemble']): void
+  notice(notice: KeeperEvents['notice']): void
+  progress(progress: KeeperEvents['progress']): void
+}
 
 /** The connection for channel messages and RPC between this page and the replica that serves it. */
 export interface RelayPort {

@@ -1,4 +1,5 @@
 import { swallow } from '../base/debug.ts'
+import { whenOnline } from '../lifecycle/page-events.ts'
 import type { KeeperOpenOptions } from './api.ts'
 import { backgroundChunk, leasesChunk, QUEUE_EXTRAS, queueChunks } from './lazy.ts'
 
@@ -19,13 +20,8 @@ const LOADERS: Readonly<Record<Feature, (options: KeeperOpenOptions) => Promise<
  * Failures are ignored here: the first use retries, and reports its own failure.
  */
 export function loadAhead(features: readonly Feature[], options: KeeperOpenOptions): void {
+  // Some browsers never retry a failed import.
   whenOnline(() => {
     for (const feature of features) LOADERS[feature](options).catch(swallow())
   })
-}
-
-/** Waits until the page is online, because some browsers never retry a failed import. */
-export function whenOnline(load: () => void): void {
-  if (globalThis.navigator?.onLine === false) addEventListener('online', load, { once: true })
-  else load()
 }

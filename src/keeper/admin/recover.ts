@@ -4,12 +4,11 @@ import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { attempt } from '../../signaling/uncaught.ts'
+import type { Backend, TabListener } from '../backend.ts'
 import type { Entered } from '../joining/ensemble-finder.ts'
-import type { startMember } from '../open-keeper.ts'
 import type { CheckedOptions } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import { checkPlatform } from '../page/platform.ts'
-import type { TabListener } from '../tab/tab.ts'
 
 /** How long to wait before a worker is started again, in milliseconds. */
 const RETRY = 250
@@ -30,7 +29,10 @@ export function demandForce(options: { readonly force?: unknown } | undefined): 
  * Starts a temporary replica from this browser's data, to check that its ensemble has no quorum.
  * Resolves with the id of the ensemble to fork. Rejects as `Keeper.recover` does.
  */
-export async function heldEnsembleToFork(options: CheckedOptions, start: typeof startMember): Promise<EnsembleId> {
+export async function heldEnsembleToFork(
+  options: CheckedOptions,
+  start: (options: CheckedOptions, listener: TabListener) => Promise<Backend>,
+): Promise<EnsembleId> {
   if (options.server !== undefined || options.role === 'client')
     throw new KeeperError('Unsupported', 'A page without a replica has nothing to recover from.')
   checkPlatform('member', options)

@@ -4,6 +4,7 @@ import { epochOf, formatZxid, type Zxid } from '../../base/zxid.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import type { Clock } from '../../client/clock.ts'
 import type { Connector } from '../../client/frame-pipe.ts'
+import { onPageEvent } from '../../lifecycle/page-events.ts'
 import type { Inspection } from '../api.ts'
 import type { Backend } from '../backend.ts'
 
@@ -39,10 +40,7 @@ export abstract class ClientBackend implements Backend {
    */
   whenPageCloses(end: () => void): void {
     if (!('document' in globalThis)) return
-    const left = ({ persisted }: PageTransitionEvent): void => {
-      if (!persisted) end()
-    }
-    addEventListener('pagehide', left, { signal: this.over.signal })
+    onPageEvent('pagehide', ({ persisted }) => persisted || end(), { rank: 'session', signal: this.over.signal })
   }
 
   inspect(client: ZnodeClient): Promise<Inspection> {

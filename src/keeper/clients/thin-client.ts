@@ -1,5 +1,6 @@
 import { randomReplica } from '../../base/random-replica.ts'
 import type { Connector } from '../../client/frame-pipe.ts'
+import { onPageEvent } from '../../lifecycle/page-events.ts'
 import { relayed } from '../../mesh/relay.ts'
 import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connection.ts'
 import { ThinClientConnector, UnreachableError } from '../../mesh/thin-client-connector.ts'
@@ -89,10 +90,8 @@ export class ThinClient extends ClientBackend {
     // Disconnect only if the page enters the back/forward cache; the client reconnects when it
     // returns. A page that is unloading keeps its connection, to send the request that closes its
     // session.
-    const left = ({ persisted }: PageTransitionEvent): void => {
-      if (persisted) this.#connector.hangUp()
-    }
-    addEventListener('pagehide', left, { signal: this.over.signal })
+    const { signal } = this.over
+    onPageEvent('pagehide', ({ persisted }) => persisted && this.#connector.hangUp(), { rank: 'session', signal })
   }
 
   override whenPageCloses(end: () => void): void {

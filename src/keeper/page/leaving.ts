@@ -33,33 +33,3 @@ export function watchLeaving(signal: AbortSignal): () => Promise<void> | null {
  * Firefox too, but has no effect there, because Firefox does not cache a page that holds locks.
  */
 export const suspendsWorkers = (): boolean => !('onfreeze' in document)
-
-/**
- * Runs `start`, which starts workers. If the page is frozen meanwhile, or enters the back/forward
- * cache in a browser that would suspend the workers with their locks, `left` aborts. `start` must
- * then terminate the workers, and it is run again when the page continues.
- */
-export async function whileShown<T>(start: (left: AbortSignal) => Promise<T>): Promise<T> {
-  const [left, over] = [new AbortController(), new AbortController()]
-  let shown: Promise<unknown> | null = null
-  const stopUntil = (type: 'pageshow' | 'resume'): void => {
-    shown = new Promise((resolve) => addEventListener(type, resolve, { once: true, capture: true }))
-    left.abort()
-  }
-  const leave = ({ persisted }: PageTransitionEvent): void => {
-    if (persisted && suspendsWorkers()) stopUntil('pageshow')
-  }
-  addEventListener('pagehide', leave, { signal: over.signal })
-  addEventListener('freeze', () => stopUntil('resume'), { signal: over.signal, capture: true })
-  try {
-    const started = await start(left.signal)
-    left.signal.throwIfAborted()
-    return started
-  } catch (error) {
-    if (shown === null) throw error
-    await shown
-  } finally {
-    over.abort()
-  }
-  return whileShown(start)
-}

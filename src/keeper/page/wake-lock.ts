@@ -1,6 +1,7 @@
 // Implements the option `keepAwake`, with one screen wake lock for the whole page.
 
 import { swallow } from '../../base/debug.ts'
+import { onPageEvent } from '../../lifecycle/page-events.ts'
 
 /** The lock outlasts the work by this many milliseconds, which bridges the gaps between tasks. */
 const LINGER_MS = 5000
@@ -39,8 +40,8 @@ function hold(): AbortController {
     })
   }
   // A hidden page loses its lock, and a browser may grant one only after a gesture of the user.
-  for (const type of ['visibilitychange', 'pointerup'])
-    document.addEventListener(type, request, { signal, capture: true })
+  onPageEvent('visibilitychange', request, { signal })
+  document.addEventListener('pointerup', request, { signal, capture: true })
   signal.addEventListener('abort', () => void lock.then((held) => held?.release()).catch(swallow()))
   request()
   return over

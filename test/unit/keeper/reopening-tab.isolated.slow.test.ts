@@ -3,45 +3,153 @@ import { KeeperError } from '../../../src/base/errors.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { Sessions } from '../../../src/client/sessions.ts'
 import { pageClock } from '../../../src/keeper/page/clock.ts'
-import { ReopeningTab } from '../../../src/keeper/tab/reopening-tab.ts'
-import type { Tab } from '../../../src/keeper/tab/tab.ts'
+import { ReopeningTab, type StartTerms } from '../../../src/keeper/tab/reopening-tab.ts'
+import type { Stop, Tab } from '../../../src/keeper/tab/tab.ts'
 import { ManualClock, ScriptedServer, STAT, settled } from '../client/scripted-server.ts'
+import { stubPage } from '../lifecycle/browser-events.ts'
 
-afterEach(() => {
+/** The backends of the current test, which listen to the page's events until they are closed. */
+const opened: ReopeningTab[] = []
+
+afterEach(async () => {
+  await Promise.all(opened.splice(0).map((one) => one.close()))
   vi.unstubAllGlobals()
   vi.useRealTimers()
 })
 
 /** A page's replica; `join` takes as long as the test says. */
 function visit(name: string, joined: Promise<void>) {
-  let over = false
+  const end = (): void => {
+    tab.failure ??= new KeeperError('Closed', `${name} has ended`)
+  }
   const tab = {
-    onleave: null as ((endsSession: boolean) => void) | null,
+    started: { ensemble: 'a'.repeat(32), browser: 'b1' },
+    failure: null as KeeperError | null,
+    onstop: null as Tab['onstop'],
     join: () => joined,
     keepSession: () => undefined,
     holdSession: async () => undefined,
-    close: async () => undefined,
+    releaseSession: () => undefined,
+    disconnect: () => undefined,
+    leave: end,
+    freeze: end,
+    close: async () => end(),
+    restart: (stop: Stop) => {
+      if (tab.failure === null) tab.onstop?.(stop)
+      end()
+    },
     connect: async () => {
-      if (over) throw new Error(`${name} has ended`)
+      if (tab.failure !== null) throw tab.failure
       return name as unknown as FramePipe
     },
   }
-  const leave = (): void => {
-    over = true
-    tab.onleave?.(false)
-  }
-  return { tab: tab as unknown as Tab, leave }
+  return { tab: tab as unknown as Tab }
 }
 
-/** The page's own events: it is shown again by `show`. */
-function cachedPage() {
-  const page = new EventTarget()
-  vi.stubGlobal('addEventListener', page.addEventListener.bind(page))
-  return { show: () => page.dispatchEvent(new Event('pageshow')) }
+/** Opens a backend whose first replica is `first`, and whose later ones come from `next`. */
+async function reopening(first: Tab, next: (terms: StartTerms) => Promise<Tab>, told: string[] = []) {
+  const backing = await ReopeningTab.open({
+    start: async (terms) => (terms.ensemble === null ? first : next(terms)),
+    isIrreplaceable: () => false,
+    notice: ({ code, message }) => void told.push(`${code}: ${message}`),
+  })
+  opened.push(backing)
+  return backing
 }
+
+/** The page's own events: it enters the back/forward cache by `leave`, and returns by `show`. */
+function cachedPage() {
+  const { fire } = stubPage()
+  return { leave: () => fire('pagehide', { persisted: true }), show: () => fire('pageshow') }
+}
+
+/** A start that ends only when it is cancelled. */
+const untilCancelled = ({ cancelled }: StartTerms): Promise<Tab> =>
+  new Promise((_, reject) => cancelled.addEventListener('abort', () => reject(cancelled.reason)))
+
+test.each([
+  ['pagehide', 'pageshow'],
+  ['freeze', 'resume'],
+])('%s ends the first worker while it starts, and %s starts another', async (away, back) => {
+  const { fire } = stubPage()
+  const starts: AbortSignal[] = []
+  const opening = ReopeningTab.open({
+    start: async (terms) =>
+      starts.push(terms.cancelled) === 1 ? untilCancelled(terms) : visit('second', Promise.resolve()).tab,
+    isIrreplaceable: () => true,
+    notice: () => undefined,
+  })
+  await settled()
+  // A page that the browser does not keep needs no care.
+  fire('pagehide', { persisted: false })
+  expect(starts[0]?.aborted).toBe(false)
+  fire(away, { persisted: true })
+  expect(starts[0]?.aborted).toBe(true)
+  await settled()
+  expect(starts).toHaveLength(1)
+  fire(back)
+  opened.push(await opening)
+  expect(await opened[0]?.connect()).toBe('second')
+  // From now on the tab itself ends its worker.
+  fire(away, { persisted: true })
+  expect(starts[1]?.aborted).toBe(false)
+})
+
+test('an error of the first start rejects `open`, without a retry or a notice', async () => {
+  stubPage()
+  const error = new KeeperError('StorageFailed', 'the disk is full')
+  const parts = { start: vi.fn(() => Promise.reject(error)), isIrreplaceable: () => false, notice: vi.fn() }
+  await expect(ReopeningTab.open(parts)).rejects.toBe(error)
+  expect([parts.start.mock.calls.length, parts.notice.mock.calls.length]).toEqual([1, 0])
+})
+
+const EVENTS = [
+  'freeze',
+  'resume',
+  'pagehide',
+  'pageshow',
+  'failed',
+  'otherLogNeeded',
+  'bad start',
+  'bad join',
+] as const
+
+const sequencesOf = (length: number): (typeof EVENTS)[number][][] =>
+  length === 0 ? [[]] : sequencesOf(length - 1).flatMap((before) => EVENTS.map((event) => [...before, event]))
+
+test('after any three events, a call that was made meanwhile reaches the only running replica', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  for (const sequence of sequencesOf(3)) {
+    const { fire } = stubPage()
+    const tabs = [visit('0', Promise.resolve()).tab]
+    const troubles: string[] = []
+    const told: string[] = []
+    const start = async (): Promise<Tab> => {
+      const trouble = troubles.shift()
+      if (trouble === 'bad start') throw new KeeperError('StorageFailed', 'busy')
+      const { tab } = visit(`${tabs.length}`, trouble ? Promise.reject(new Error('refused')) : Promise.resolve())
+      tabs.push(tab)
+      return tab
+    }
+    const backing = await reopening(tabs[0] as Tab, start, told)
+    for (const event of sequence) {
+      if (event === 'bad start' || event === 'bad join') troubles.push(event)
+      else if (event !== 'failed' && event !== 'otherLogNeeded') fire(event, { persisted: true })
+      else tabs.at(-1)?.restart({ kind: event, error: new KeeperError('StorageFailed', 'closed') })
+      await vi.advanceTimersByTimeAsync(0)
+    }
+    const connecting = backing.connect()
+    fire('resume')
+    fire('pageshow')
+    await vi.runAllTimersAsync()
+    const running = tabs.flatMap((tab, at) => (tab.failure === null ? [`${at}`] : []))
+    expect({ sequence, running, told }).toEqual({ sequence, running: [await connecting], told: [] })
+    await opened.pop()?.close()
+  }
+})
 
 test('a page that is left again while it is being restored connects when it finally returns', async () => {
-  const { show } = cachedPage()
+  const { leave, show } = cachedPage()
   let join = (): void => {}
   const slow = new Promise<void>((resolve) => {
     join = resolve
@@ -51,16 +159,16 @@ test('a page that is left again while it is being restored connects when it fina
     open = resolve
   })
   const [first, second, third] = [visit('first', later), visit('second', slow), visit('third', Promise.resolve())]
-  const opened = [async () => second.tab, () => later.then(() => third.tab)]
-  const backing = new ReopeningTab(first.tab, () => opened.shift()?.() ?? Promise.reject(new Error('a fourth')))
+  const starts = [async () => second.tab, () => later.then(() => third.tab)]
+  const backing = await reopening(first.tab, () => starts.shift()?.() ?? Promise.reject(new Error('a fourth')))
   await backing.holdSession('0'.repeat(16), 6000)
-  first.leave()
+  leave()
   const connecting = backing.connect()
   connecting.catch(() => undefined)
   // The page comes back with the second replica, and is left while that joins.
   show()
   await new Promise((resolve) => setTimeout(resolve))
-  second.leave()
+  leave()
   // It comes back for good. The join ends only now, and the third replica opens after that.
   show()
   join()
@@ -70,12 +178,9 @@ test('a page that is left again while it is being restored connects when it fina
 })
 
 test('a restored page can be closed while it waits for a replica held by a possibly frozen tab', async () => {
-  const { show } = cachedPage()
-  const first = visit('first', Promise.resolve())
-  const waits = (signal?: AbortSignal) =>
-    new Promise<Tab>((_, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
-  const backing = new ReopeningTab(first.tab, waits)
-  first.leave()
+  const { leave, show } = cachedPage()
+  const backing = await reopening(visit('first', Promise.resolve()).tab, untilCancelled)
+  leave()
   show()
   await new Promise((resolve) => setTimeout(resolve))
   let closed = false
@@ -90,11 +195,12 @@ test.each([
   ['for longer than its session lasts asks for the next one before the application is told that it is back', false, 9],
 ])('a page that is left %s: its first call waits for that', async (_, endsSession, seconds) => {
   vi.useFakeTimers({ toFake: ['Date'] })
-  const { show } = cachedPage()
+  const { leave, show } = cachedPage()
   const server = new ScriptedServer()
   const [first, second] = [visit('first', Promise.resolve()), visit('second', Promise.resolve())]
   for (const { tab } of [first, second]) Object.assign(tab, { connect: server.connect })
-  const backing = new ReopeningTab(first.tab, async () => second.tab)
+  const start = (): Promise<Tab> => settled().then(() => second.tab)
+  const backing = await reopening(Object.assign(first.tab, { hasSibling: endsSession }), start)
   const sessions = new Sessions(backing.connect, {
     clock: new ManualClock(),
     random: () => 0,
@@ -107,7 +213,7 @@ test.each([
   const states: string[] = []
   sessions.onState(({ state }) => states.push(state))
   // The page's tab closes the client's connection in the same task.
-  first.tab.onleave?.(endsSession)
+  leave()
   void server.last.cut()
   // Only microtasks run before the browser freezes the page.
   const microtasks = async (): Promise<void> => {
@@ -120,19 +226,22 @@ test.each([
   expect(states).toEqual(['suspended', 'lost', 'connecting'])
   const called = sessions.client.exists('/')
   if (endsSession) show()
+  await microtasks()
   await settled()
-  await server.last.welcome()
-  const [request] = server.last.requests
-  await server.last.reply(request?.xid ?? 0, 'exists', { stat: STAT })
+  // The old session's client has asked for a connection too, and closed it.
+  const connection = server.connections.slice(1).find(({ closed }) => !closed)
+  await connection?.welcome()
+  const [request] = connection?.requests ?? []
+  await connection?.reply(request?.xid ?? 0, 'exists', { stat: STAT })
   expect(await called).toMatchObject({ version: 0 })
 })
 
 test('a page that is left during its reconnect backoff gives up its ended session immediately', async () => {
-  cachedPage()
+  const { leave } = cachedPage()
   const server = new ScriptedServer()
   const { tab } = visit('first', Promise.resolve())
   Object.assign(tab, { connect: server.connect })
-  const backing = new ReopeningTab(tab, async () => tab)
+  const backing = await reopening(Object.assign(tab, { hasSibling: true }), async () => tab)
   const sessions = new Sessions(backing.connect, {
     clock: new ManualClock(),
     random: () => 0.5,
@@ -142,32 +251,33 @@ test('a page that is left during its reconnect backoff gives up its ended sessio
   await server.last.welcome()
   await server.last.cut()
   expect(sessions.state).toBe('suspended')
-  tab.onleave?.(true)
+  leave()
   await settled()
   expect(sessions.state).toBe('connecting')
 })
 
 /** A page whose replica ends because the browser has closed its database. */
-function interruptedPage(open: (attempt: number) => Promise<Tab>) {
-  vi.stubGlobal('document', { visibilityState: 'visible' })
+async function interruptedPage(open: (attempt: number) => Promise<Tab>) {
+  stubPage()
   const told: string[] = []
   const released: string[] = []
   const first = visit('first', Promise.resolve())
   Object.assign(first.tab, { session: 'held', releaseSession: () => void released.push('first') })
   let attempts = 0
-  const backing = new ReopeningTab(
+  const backing = await reopening(
     first.tab,
-    (_, known) => (known ? open(++attempts) : Promise.reject(new Error('not known'))),
-    ({ code, message }) => void told.push(`${code}: ${message}`),
+    ({ mustBeStored }) => (mustBeStored ? open(++attempts) : Promise.reject(new Error('not known'))),
+    told,
   )
-  const interrupt = (): void => first.tab.onrestart?.(new KeeperError('StorageFailed', 'closed'))
+  const interrupt = (): void =>
+    first.tab.onstop?.({ kind: 'failed', error: new KeeperError('StorageFailed', 'closed') })
   return { backing, interrupt, told, released, first, attempts: () => attempts }
 }
 
 test('after the browser closes the database, a new replica starts and takes over the pending file', async () => {
   const next = visit('next', Promise.resolve())
   Object.assign(next.tab, { openFiles: async () => ({ store: async () => 'kept' }) })
-  const page = interruptedPage(async (attempt) => {
+  const page = await interruptedPage(async (attempt) => {
     if (attempt < 3) throw new KeeperError('StorageFailed', 'not yet')
     return next.tab
   })
@@ -191,19 +301,17 @@ test('after the browser closes the database, a new replica starts and takes over
  * restarts.
  */
 async function failRepeatedly(lasts: number, times: number) {
-  await import('../../../src/keeper/tab/closed-storage.ts')
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] })
   const clock = vi.spyOn(pageClock, 'now').mockImplementation(() => Date.now())
   const pauses: number[] = []
   let failedAt = 0
-  const page = interruptedPage(async (): Promise<Tab> => {
+  const page = await interruptedPage(async (): Promise<Tab> => {
     pauses.push(Date.now() - failedAt)
     return page.first.tab
   })
   for (let n = 0; n < times && page.told.length === 0; n++) {
     failedAt = Date.now()
     page.interrupt()
-    await vi.dynamicImportSettled()
     await vi.runAllTimersAsync()
     await vi.advanceTimersByTimeAsync(lasts)
   }
@@ -223,7 +331,7 @@ test('occasional storage failures never reach the limit', async () => {
 })
 
 test('when the browser deletes the data, the page is notified immediately, and nothing restarts', async () => {
-  const page = interruptedPage(async () => {
+  const page = await interruptedPage(async () => {
     throw new KeeperError('NoNode', 'nothing here')
   })
   page.interrupt()
@@ -236,12 +344,11 @@ test('when the browser deletes the data, the page is notified immediately, and n
 })
 
 test('a keeper can be closed while it waits for the browser to reopen its storage', async () => {
-  const page = interruptedPage(async () => {
+  const page = await interruptedPage(async () => {
     throw new KeeperError('StorageFailed', 'not yet')
   })
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   page.interrupt()
-  await vi.dynamicImportSettled()
   while (page.attempts() < 3) await vi.advanceTimersToNextTimerAsync()
   // The timer of the next attempt never fires, so this would hang if it waited for that.
   await page.backing.close()

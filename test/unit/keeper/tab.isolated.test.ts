@@ -75,7 +75,7 @@ function pageOf(
   const silent = { ensemble: () => undefined, notice: () => undefined, progress: () => undefined }
   const options = { ...checkOpenOptions({ ensemble: 'e' }), ...(more.join ? { join: more.join } : {}) }
   const tab = new Tab(host as unknown as WorkerHost, started, options, setup, silent)
-  const leave = (persisted: boolean) => page.dispatchEvent(Object.assign(new Event('pagehide'), { persisted }))
+  const leave = (persisted: boolean) => tab.leave({ persisted })
   return { tab, joined, said, leave, died, host }
 }
 

@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest'
+import { type Absence, judgeAbsence, type Verdict } from '../../../src/lifecycle/absence.ts'
+
+const LONE: Absence = {
+  kind: 'withoutReplica',
+  wasAlone: true,
+  hasOtherRun: false,
+  wasEnded: false,
+  hasTimedOut: false,
+}
+
+test.each<[string, Partial<Absence>, Verdict]>([
+  ['a lone page, however long', { hasTimedOut: true }, 'keep'],
+  ['a page that was not alone', { wasAlone: false }, 'abortHolds'],
+  ['a lone page, after another has run', { hasOtherRun: true }, 'abortHolds'],
+  ['the same, for too long', { hasOtherRun: true, hasTimedOut: true }, 'endSession'],
+  ['a page whose session another has ended', { wasEnded: true }, 'endSession'],
+  ['a lone page that has said goodbye', { kind: 'afterGoodbye' }, 'abortHolds'],
+  ['the same, for too long', { kind: 'afterGoodbye', hasTimedOut: true }, 'endSession'],
+  ['a lone page with its replica', { kind: 'withReplica', hasTimedOut: true }, 'keep'],
+  ['the same, after another has run', { kind: 'withReplica', hasOtherRun: true, hasTimedOut: true }, 'abortHolds'],
+])('the absence of %s (%o): %s', (_, differences, verdict) => {
+  expect(judgeAbsence({ ...LONE, ...differences })).toBe(verdict)
+})
