@@ -10,6 +10,7 @@ import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { RunningReplica } from '../../../src/replica/api.ts'
 import { Introducer } from '../../../src/replica/links/introducer.ts'
 import type { Introductions } from '../../../src/signaling/introductions.ts'
+import type { SignalServers } from '../../../src/signaling/signal-servers.ts'
 import { FakeReplica } from './fake-replica.ts'
 
 const OURS = 'a'.repeat(32) as EnsembleId
@@ -114,4 +115,18 @@ test('a notice reports that a broken connection is restored', async () => {
       'LinkFailed: The connection to replica 2 ended: WebRTC failed (Connection failed.), and no signaling server here carries links',
       'Over: The connection to replica 2 is there again.',
     ])
+})
+
+test('a member checks its sockets once after a gap in its ticks', async () => {
+  const { member, setup } = await join(1)
+  await expect.poll(() => setup.servers?.status[0]?.open).toBe(true)
+  const now = vi.spyOn(Date, 'now').mockReturnValue(Date.now())
+  member.handle({ kind: 'tick' })
+  const check = vi.spyOn(setup.servers as SignalServers, 'check')
+  const checksAfter = (gap: number): number => {
+    now.mockReturnValue(Date.now() + gap)
+    member.handle({ kind: 'tick' })
+    return check.mock.calls.length
+  }
+  expect([1000, 25_000, 250].map(checksAfter)).toEqual([0, 1, 1])
 })
