@@ -26,6 +26,7 @@ import { type Created, checkIfMissing, createIfMissing, createNode } from './cre
 import type { Connector } from './frame-pipe.ts'
 import type { KeyAuth, KeyPair } from './key-auth.ts'
 import type { CheckNames, ClientOptions, OptionsKind } from './options.ts'
+import { ownedNodes } from './owned-nodes.ts'
 import { failure, Requests } from './requests.ts'
 import { Session } from './session.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
@@ -75,6 +76,7 @@ export class Client implements ZnodeClient {
     this.#chroot = new Chroot(options.chroot)
     this.#listeners = new StateListeners(onError)
     this.#requests = new Requests((call) => this.#session.submit(call))
+    ownedNodes.set(this, this.#requests.owned)
     // `previous` is the client of an expired session, which this one replaces. This one inherits
     // its keys, credentials and watches.
     const { previous } = options
@@ -145,9 +147,9 @@ export class Client implements ZnodeClient {
   get overSince(): number {
     return this.#session.overSince
   }
-  /** True if this session has ever sent a request that creates an ephemeral node. */
+  /** True if this session may have an ephemeral node by which it excludes others. */
   get mayOwnNodes(): boolean {
-    return this.#requests.mayOwnNodes
+    return !this.#requests.owned.isEmpty
   }
 
   /** Gives up a session that is known to have ended, as soon as it has no connection. */

@@ -1,24 +1,17 @@
 import { KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
-import { CREATE_FLAGS } from '../jute/opcodes.ts'
 import { encodeRequest, type Request } from '../jute/protocol.ts'
 import type { ResponseKind } from '../jute/responses.ts'
 import { isSignal, refuse } from './arguments.ts'
 import { type AskTerms, Call, type PendingCall } from './call.ts'
+import { OwnedNodes } from './owned-nodes.ts'
 
 export { failure } from './call.ts'
-
-function makesEphemeral(request: Request): boolean {
-  if (request.kind === 'multi') return request.ops.some(makesEphemeral)
-  const isCreate = request.kind === 'create' || request.kind === 'create2'
-  return isCreate && (request.flags === CREATE_FLAGS.ephemeral || request.flags === CREATE_FLAGS.ephemeralSequential)
-}
 
 /** Encodes typed requests, wraps them in calls, and submits these to the session. */
 export class Requests {
   readonly #submit: (call: PendingCall) => void
-  /** True once any request has asked for an ephemeral node. */
-  mayOwnNodes = false
+  readonly owned: OwnedNodes = new OwnedNodes()
 
   constructor(submit: (call: PendingCall) => void) {
     this.#submit = submit
@@ -51,7 +44,6 @@ export class Requests {
       const size = `the request has ${packet.length} bytes, ${LIMITS.packetBytesMax} are allowed`
       throw new KeeperError('TooLarge', path === undefined ? size : `${path}: ${size}`, { path })
     }
-    this.mayOwnNodes ||= makesEphemeral(request)
-    return new Call(packet, request, terms)
+    return new Call(packet, request, this.owned.track(request, terms))
   }
 }

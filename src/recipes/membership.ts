@@ -10,6 +10,7 @@ import { jsonable } from '../base/jsonable.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { CallOptions, Data, NodeBytes, WatchNotice, ZnodeClient } from '../client/api.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
+import { ownedNodes } from '../client/owned-nodes.ts'
 import { acrossSessions, eventsAcrossSessions, untilSessionEnds } from './across-sessions.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
 import { nonce, type RecipeContext } from './context.ts'
@@ -104,14 +105,20 @@ export class Group extends Opaque {
       await node.release()
       throw new KeeperError('NodeExists', `another session has the id ${id}: ${path}`, { path })
     }
-    return this.#keep(id, path, data, node, client)
+    return this.#keep({ id, isRandom: options.id === undefined }, path, data, node, client)
   }
 
   /**
    * Returns the Membership for a node that was just created, and recreates the node in each later
    * session.
    */
-  #keep(id: string, path: string, data: Data, firstNode: NamedEphemeral, firstClient: ZnodeClient): Membership {
+  #keep(
+    { id, isRandom }: { readonly id: string; readonly isRandom: boolean },
+    path: string,
+    data: Data,
+    firstNode: NamedEphemeral,
+    firstClient: ZnodeClient,
+  ): Membership {
     let current = data
     let node = firstNode
     /** The client in whose session the node was created last. */
@@ -126,6 +133,8 @@ export class Group extends Opaque {
         await node.createWhenFree(() => current, stop.signal)
         createdBy = client
       }
+      // An id that the application has chosen may serve as a lock, but a random one cannot.
+      if (isRandom) ownedNodes.get(client)?.ignore(path)
       await untilSessionEnds(client, stop.signal)
     }
     acrossSessions(this.#context, stay, stop.signal).catch((error: unknown) => {

@@ -1,6 +1,14 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { Sessions } from '../../../src/client/sessions.ts'
 import { Keeper } from '../../../src/index.ts'
+import { Cell } from '../../../src/recipes/cell.ts'
+import { Election } from '../../../src/recipes/election.ts'
+import { Locks } from '../../../src/recipes/locks.ts'
+import { Group } from '../../../src/recipes/membership.ts'
+import { Partition } from '../../../src/recipes/partition.ts'
+import { keepPresent } from '../../../src/recipes/presence.ts'
+import { Semaphore } from '../../../src/recipes/semaphore.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { codeOf } from '../recipes/lossy.ts'
 import { type Tab, Tabs } from '../recipes/tabs.ts'
 
@@ -86,6 +94,81 @@ describe.each([
     expect(await awake(() => codeOf(page.sessions.calls.create('/mine', null, { mode: 'ephemeral' })))).toBe(
       'SessionExpired',
     )
+  })
+})
+
+describe('the first write of a woken page', () => {
+  const EPHEMERAL = { mode: 'ephemeral' } as const
+  const ignore = (): void => undefined
+
+  async function writeAfter(before: () => Promise<unknown>): Promise<string> {
+    await tabs.until(before())
+    await tabs.pass(500)
+    await sleep()
+    const write = page.sessions.calls.setData('/a', 'mine').then(
+      () => 'written',
+      ({ code }) => code,
+    )
+    page.thaw()
+    return tabs.until(write)
+  }
+
+  test.each<[string, () => Promise<unknown>]>([
+    ['a lock', () => new Locks(page).acquire('l')],
+    ['one of two locks', () => new Locks(page).acquire('l').then(() => new Locks(page).request('m', ignore))],
+    ['a permit', () => new Semaphore(page, 's', 2).acquire()],
+    [
+      'a term',
+      () =>
+        new Promise(
+          (leads) => void new Election(page, 'e', 'me').lead(() => new Promise(() => leads(null))).catch(ignore),
+        ),
+    ],
+    ['a partition', async () => void new Partition(page, 'p', ['x']).run(ignore).catch(ignore)],
+    ['a presence', () => keepPresent(page, '/me', null)],
+    ['a member with an explicit id', () => new Group(page, 'g').join(null, { id: 'f'.repeat(24) })],
+    ['a node from a transaction', () => page.client.multi([{ op: 'create', path: '/n', mode: 'ephemeralSequential' }])],
+    [
+      'a node that a failed transaction did not delete',
+      async () => {
+        await page.client.create('/n', null, EPHEMERAL)
+        await codeOf(page.client.multi(['/n', '/missing'].map((path) => ({ op: 'delete', path }))))
+      },
+    ],
+    [
+      'a node whose creation it had stopped waiting for',
+      async () => {
+        const stop = new AbortController()
+        page.deafen(200)
+        const created = codeOf(page.client.create('/n', null, { ...EPHEMERAL, signal: stop.signal }))
+        await tabs.pass(100)
+        stop.abort()
+        await created
+      },
+    ],
+  ])('is refused if it held %s', async (_, before) => {
+    expect(await writeAfter(before)).toBe('SessionExpired')
+  })
+
+  test.each<[string, () => Promise<unknown>]>([
+    ['released a lock', () => new Locks(page).request('l', ignore)],
+    ['released a permit', () => new Semaphore(page, 's', 2).acquire().then((permit) => permit.release())],
+    ['closed a presence', () => keepPresent(page, '/me', null).then((presence) => presence.close())],
+    ['set a cell', () => new Cell(page, 'c').set(1)],
+    ['a task worker', () => new TaskQueue(page, 'q').worker({ run: ignore })],
+    ['a member with a random id', () => new Group(page, 'g').join()],
+    [
+      'that member since an earlier session',
+      async () => {
+        await tabs.until(new Group(page, 'g').join())
+        page.expire()
+        await tabs.pass(3000)
+      },
+    ],
+    ['deleted its node', () => page.client.create('/n', null, EPHEMERAL).then(() => page.client.delete('/n'))],
+    ['failed to create a node', () => codeOf(page.client.create('/a', null, EPHEMERAL))],
+  ])('succeeds if it had %s', async (_, before) => {
+    expect(await writeAfter(before)).toBe('written')
   })
 })
 
