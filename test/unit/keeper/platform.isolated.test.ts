@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { checkPlatform } from '../../../src/keeper/page/platform.ts'
 
 beforeEach(() => {
+  vi.stubGlobal('document', {})
   for (const name of ['Worker', 'SharedWorker', 'BroadcastChannel', 'MessageChannel']) vi.stubGlobal(name, class {})
   vi.stubGlobal('indexedDB', { databases: () => undefined })
   vi.stubGlobal('navigator', { locks: {} })
@@ -45,4 +46,28 @@ test.each([
 test('the error for a page without IndexedDB names Lockdown Mode', () => {
   vi.stubGlobal('indexedDB', undefined)
   expect(() => checkPlatform('member')).toThrow(/indexedDB.*Lockdown Mode/)
+})
+
+test.each([
+  ['jsdom', 'Mozilla/5.0 (linux) AppleWebKit/537.36 (KHTML, like Gecko) jsdom/26.0.0'],
+  ['happy-dom', 'Mozilla/5.0 (X11; Linux x64) AppleWebKit/537.36 (KHTML, like Gecko) HappyDOM/20.0.0'],
+])('the error in %s names the test ensemble, and no browser', (_, userAgent) => {
+  vi.stubGlobal('navigator', { userAgent })
+  for (const role of ['member', 'client'] as const) {
+    expect(() => checkPlatform(role)).toThrow(/simulated DOM.*tabkeeper\/testing/)
+    expect(() => checkPlatform(role)).not.toThrow(/Chrome|WebRTC/)
+  }
+})
+
+test('the error on a server names rendering and the host for Node, and no browser', () => {
+  Reflect.deleteProperty(globalThis, 'document')
+  vi.stubGlobal('navigator', undefined)
+  expect(() => checkPlatform('member')).toThrow(/outside a browser.*server renders.*nodeHost/)
+  expect(() => checkPlatform('member')).not.toThrow(/Chrome|Lockdown/)
+})
+
+test('the error in a worker does not blame WebRTC, which tabs do not need', () => {
+  vi.stubGlobal('WorkerGlobalScope', class {})
+  expect(() => checkPlatform('member')).toThrow(/not in a worker.*lifecycle.*Open the keeper in the page/)
+  expect(() => checkPlatform('member')).not.toThrow(/WebRTC/)
 })
