@@ -107,6 +107,16 @@ export class Endpoint {
     return sent
   }
 
+  /** True if a posted message has not been moved to the link completely. */
+  get hasUnsent(): boolean {
+    return [...this.#own.values()].some(({ outbox }) => outbox.length > 0)
+  }
+
+  /** True if the replica has announced that this page is its only neighbour. */
+  get isAlone(): boolean {
+    return this.router.routes.of(this.#replica)?.links.every((node) => node === this.router.self) === true
+  }
+
   #end(own: LocalStream): void {
     this.#sender.broadcastNext(own, 'end')
     this.#own.delete(own.id)

@@ -74,6 +74,11 @@ export const GONE_AFTER = 250
 /** How long a page that opens a channel waits for the first complete list of other pages. */
 export const FIRST_LIST_MAX = 1000
 /**
+ * How long a keeper that closes waits for its queued messages to leave. They may need the channels'
+ * code, a link to the replica, and the first list.
+ */
+export const LAST_MESSAGES_MAX: number = 3 * FIRST_LIST_MAX
+/**
  * How long to wait for another page's `state` message (its sequence numbers and shared value)
  * before requesting it.
  */

@@ -19,6 +19,8 @@ export interface Messaging {
    */
   open(name: string): Subscription
   readonly calls: RemoteCalls
+  /** Null for a client of ZooKeeper servers. */
+  readonly connection: Pick<RelayConnection, 'hasUnsent' | 'untilSent'> | null
 }
 
 export function startMessaging({ backend, sessions, context }: KeeperParts): Messaging {
@@ -47,6 +49,7 @@ export function startMessaging({ backend, sessions, context }: KeeperParts): Mes
         })
   return {
     open: (name) => (connection as RelayConnection).open(name),
+    connection,
     get calls() {
       calls ??= new RemoteCalls(connection)
       return calls
