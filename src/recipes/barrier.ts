@@ -16,6 +16,7 @@ import { abortError } from '../client/abort.ts'
 import type { Op } from '../client/api.ts'
 import { pinSession } from './across-sessions.ts'
 import { checkWhole } from './arguments.ts'
+import { inTurn } from './call-order.ts'
 import { nonce, type RecipeContext } from './context.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
 import { fromJson } from './json.ts'
@@ -52,12 +53,14 @@ export class Barrier extends Opaque {
 
   /** Closes the barrier. Idempotent. */
   async close(): Promise<void> {
-    await ensureNode(this.#context.client, this.#path)
+    const { client } = this.#context
+    await inTurn(this.#context, this.#path, () => ensureNode(client, this.#path))
   }
 
   /** Opens the barrier, which releases all waiting pages. Idempotent. */
   open(): Promise<void> {
-    return deleteNode(this.#context.client, this.#path)
+    const { client } = this.#context
+    return inTurn(this.#context, this.#path, () => deleteNode(client, this.#path))
   }
 
   /**
@@ -73,7 +76,8 @@ export class Barrier extends Opaque {
     // barrier was opened and closed again in between.
     let closedAt: Zxid | null = null
     const isOpen = async (watch: Watch): Promise<boolean> => {
-      const node = await dataOrNull(client, this.#path, { watch })
+      // The read must not overtake this session's earlier calls of `close` and `open`.
+      const node = await inTurn({ client }, this.#path, () => dataOrNull(client, this.#path, { watch }))
       closedAt ??= node?.stat.czxid ?? null
       return node === null || node.stat.czxid !== closedAt
     }

@@ -4,7 +4,7 @@ import { abortError, onAbort } from '../client/abort.ts'
 import { isAmount, refuse } from '../client/arguments.ts'
 import type { Clock } from '../client/clock.ts'
 import { checkWait, WAIT } from './arguments.ts'
-import { type Random, randomFraction } from './context.ts'
+import { type Random, type RecipeContext, randomFraction } from './context.ts'
 
 /** The options of a call that may wait. */
 export interface WaitOptions {
@@ -49,6 +49,33 @@ export function waitSignal(
 }
 
 /**
+ * Like `waitSignal`, for a request for a lock or permits. Even a free lock takes a round trip. So
+ * with a connection, a timeout of 0 means that the request must not wait for other requests
+ * (`isImmediate`). It then times out only if the connection breaks, or is silent for a session
+ * timeout.
+ */
+export function requestSignal(
+  { client, clock }: RecipeContext,
+  { signal, timeout }: WaitOptions,
+): { readonly signal: AbortSignal; readonly isImmediate: boolean; [Symbol.dispose](): void } {
+  const isImmediate = isAmount(timeout, 0, 0) && client.state === 'connected'
+  const controller = new AbortController()
+  const limit = isImmediate ? client.sessionTimeout : timeout
+  const stop = limitWait(clock, { signal, timeout: limit }, (reason) => controller.abort(reason))
+  if (!isImmediate) return { signal: controller.signal, isImmediate, [Symbol.dispose]: stop }
+  const listening = new AbortController()
+  client.onState(({ state }) => state === 'suspended' && controller.abort(timedOut(0)), { signal: listening.signal })
+  const dispose = (): void => {
+    stop()
+    listening.abort()
+  }
+  return { signal: controller.signal, isImmediate, [Symbol.dispose]: dispose }
+}
+
+/** Returns the error of a wait that has reached its limit of `ms` milliseconds. */
+export const timedOut = (ms: number): KeeperError => new KeeperError('Timeout', `the wait has timed out after ${ms} ms`)
+
+/**
  * Calls `end` with the KeeperError to reject with, when the timeout expires or the caller's signal
  * aborts. If the signal has already aborted, `end` is called synchronously. Call the returned
  * function when the wait is over, even after `end`.
@@ -62,9 +89,7 @@ export function limitWait(clock: Clock, options: WaitOptions, end: (reason: Keep
   const stopTimer =
     timeout === undefined || timeout === Number.POSITIVE_INFINITY
       ? null
-      : after(clock, Number(timeout), () =>
-          end(new KeeperError('Timeout', `the wait has timed out after ${timeout} ms`)),
-        )
+      : after(clock, Number(timeout), () => end(timedOut(timeout)))
   if (signal === undefined) return () => stopTimer?.()
   const abort = (): void => end(abortError(signal))
   if (signal.aborted) abort()

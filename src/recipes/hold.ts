@@ -1,11 +1,14 @@
 import { textOrEmpty } from '../base/bytes.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
+import { confirmEvery, connectedLimit } from '../base/hold-timeouts.ts'
 import type { Zxid } from '../base/zxid.ts'
+import { unlessAborted } from '../client/abort.ts'
 import type { CallOptions, Op, Stat, WatchEvent, ZnodeClient } from '../client/api.ts'
 import { holdDeadlines } from '../client/hold-deadline.ts'
+import type { RecipeContext } from './context.ts'
 import type { LockMode } from './lock-queue.ts'
 import { deleteEphemeral } from './nodes.ts'
-import { untilAnswered } from './retry.ts'
+import { sessionEnd, settleOutcome, untilAnswered } from './retry.ts'
 
 /**
  * Why a lock is no longer held.
@@ -41,8 +44,8 @@ export class LockLostError extends Error {
  * Without a policy, a hold survives a short interruption, such as a change of the ensemble's
  * leader. Its signal aborts about half a session timeout after the last contact, before the session
  * can expire. It aborts immediately if the session timeout is 5 s or less, with the role `client`,
- * with the option `server`, and in a test ensemble. It can be late if a link had stalled in one
- * direction before the lock was granted, so protect your writes with `guard()` in any case.
+ * with the option `server`, and in a test ensemble. A page that is asleep learns of the loss too
+ * late, so protect your writes with `guard()` in any case.
  */
 export type LossPolicy = 'suspended' | 'lost'
 
@@ -92,24 +95,53 @@ export interface Hold extends AsyncDisposable {
   release(): Promise<void>
 }
 
+/** A lock or permits that this session has acquired. */
+interface Grant extends Pick<Hold, 'name' | 'mode'> {
+  /** The path of the holder's node. */
+  readonly path: string
+  readonly policy: LossPolicy | undefined
+  /**
+   * The token's `zxid`, which must be higher than those of all earlier holders. The default is the
+   * zxid of the node's creation.
+   */
+  readonly fence?: Zxid
+  /**
+   * A time before the session sent a write that has succeeded, by the context's clock. The session
+   * cannot expire within one timeout of it. Null if the request has waited since that write.
+   */
+  readonly confirmedAt: number | null
+  /** The hold does not open before this promise has resolved. */
+  readonly earlier?: Promise<unknown> | undefined
+}
+
 /**
- * Creates the Hold for a lock or permits that this session has acquired; `path` is its node.
- * Rejects with NoNode if the node is gone or belongs to another session. If the connection is
- * interrupted during this call, the call waits for it to return, and the lock does not count as
- * lost.
+ * Restarts the session's timeout at the leader, or rejects if the session or its node is gone. A
+ * `sync` proves less: it also succeeds while the end of the session is proposed but not committed.
+ */
+async function confirmSession(client: ZnodeClient, path: string, signal: AbortSignal): Promise<void> {
+  try {
+    await untilAnswered(client, (options) => client.multi([{ op: 'check', path }], options), signal)
+  } catch (error) {
+    // A full disk must not stop the queue, because the next holder may be the one that makes room.
+    if (!hasCode(error, 'QuotaExceeded')) throw error
+    await settleOutcome(client, path, signal)
+  }
+}
+
+/**
+ * Creates the Hold for a grant. Rejects with NoNode if its node is gone or belongs to another
+ * session. If the connection is interrupted during this call, the call waits for it to return, and
+ * the lock does not count as lost.
  *
- * `fence` becomes the token's `zxid`, and must be higher than those of all earlier holders. The
- * default is the zxid of the node's creation.
+ * A waiting request learns of its turn by local reads, which also work while the leader does not
+ * hear this page. So the hold opens only once the session has a recent confirmation.
  */
 export async function openHold(
-  client: ZnodeClient,
-  name: string,
-  mode: LockMode,
-  path: string,
-  policy: LossPolicy | undefined,
-  signal?: AbortSignal,
-  fence?: Zxid,
+  { client, clock }: Pick<RecipeContext, 'client' | 'clock'>,
+  grant: Grant,
+  signal: AbortSignal,
 ): Promise<Hold> {
+  const { name, mode, path, policy, fence, earlier } = grant
   const end = new AbortController()
   const lose = (loss: LossCause): void => {
     if (!end.signal.aborted) end.abort(new LockLostError(name, loss))
@@ -131,17 +163,27 @@ export async function openHold(
     else if (!end.signal.aborted) look().catch((error: unknown) => lose(hasCode(error, 'NoNode') ? 'revoked' : 'lost'))
   }
   const deadline = policy === undefined ? holdDeadlines.get(client) : undefined
+  let confirmedAt = grant.confirmedAt ?? Number.NEGATIVE_INFINITY
+  /** How old the confirmation may be. It doubles with each one, so that a slow link gets its turn. */
+  let ageMax = confirmEvery(client.sessionTimeout)
+  const isUnconfirmed = (): boolean => deadline?.isInDoubt === true || clock.now() - confirmedAt > ageMax
   let stat: Stat
   try {
     // The state listener below sees only later changes, so it would miss an interruption that has
     // already begun. In that case read again, which waits until the connection is back.
     do {
-      if (deadline?.isInDoubt) {
-        await untilAnswered(client, (options) => client.sync(path, options), signal)
-        deadline.isInDoubt = false
+      if (isUnconfirmed()) {
+        confirmedAt = clock.now()
+        ageMax = Math.min(2 * ageMax, connectedLimit(client.sessionTimeout))
+        await confirmSession(client, path, signal)
+        if (deadline !== undefined) deadline.isInDoubt = false
       }
       stat = await look(signal)
-    } while (deadline?.isInDoubt || (policy !== 'lost' && client.state === 'suspended'))
+      if (earlier !== undefined) await unlessAborted(earlier, signal)
+    } while (isUnconfirmed() || (policy !== 'lost' && client.state === 'suspended'))
+    // The session may have ended while earlier requests were pending.
+    const over = sessionEnd(client)
+    if (over !== null) throw over
     if (end.signal.aborted || stat.ephemeralOwner !== client.sessionId)
       throw new KeeperError('NoNode', `not owned by this session: ${path}`, { path })
   } catch (error) {
@@ -155,7 +197,7 @@ export async function openHold(
     },
     { signal: end.signal },
   )
-  deadline?.add(() => lose('suspended'), end.signal)
+  deadline?.add(() => lose('suspended'), end.signal, clock.now() - confirmedAt)
   let released: Promise<void> | null = null
   const release = (): Promise<void> => {
     lose('released')

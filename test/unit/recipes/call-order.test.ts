@@ -1,0 +1,130 @@
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { textOrEmpty } from '../../../src/base/bytes.ts'
+import { Barrier } from '../../../src/recipes/barrier.ts'
+import { Cell } from '../../../src/recipes/cell.ts'
+import { Election } from '../../../src/recipes/election.ts'
+import { Locks } from '../../../src/recipes/locks.ts'
+import { PlainQueue } from '../../../src/recipes/plain-queue.ts'
+import { Semaphore } from '../../../src/recipes/semaphore.ts'
+import { codeOf, lossy, SERVERS } from './lossy.ts'
+import { type Tab, Tabs } from './tabs.ts'
+
+let tabs: Tabs
+beforeEach(() => {
+  tabs = new Tabs()
+  tabs.step = 5
+})
+afterEach(() => tabs.close())
+
+const range = (length: number): number[] => Array.from({ length }, (_, i) => i)
+
+/** Makes calls a few milliseconds apart, so that some arrive while an earlier one retries. */
+async function staggered(count: number, call: (i: number) => Promise<unknown>): Promise<void> {
+  const calls: Promise<unknown>[] = []
+  for (const i of range(count)) {
+    calls.push(call(i))
+    await tabs.pass(5 * (i % 4))
+  }
+  await tabs.until(Promise.all(calls))
+}
+
+const options = { lossPolicy: 'lost' } as const
+const REQUESTS: Record<string, (tab: Tab, i: number, granted: () => void) => Promise<unknown>> = {
+  'exclusive locks': (tab, _, granted) => new Locks(tab).request('doc', options, granted),
+  'shared and exclusive locks': (tab, i, granted) =>
+    new Locks(tab).request('doc', { ...options, mode: i % 5 === 0 ? 'exclusive' : 'shared' }, granted),
+  permits: (tab, _, granted) => new Semaphore(tab, 'pool', 2).request(options, granted),
+  terms: (tab, i, granted) => new Election(tab, 'sync', String(i)).lead(granted, options),
+}
+
+describe.each(Object.entries(REQUESTS))('%s are granted in the order of the calls', (_, request) => {
+  test("while the queue's node is being created", async () => {
+    const tab = await tabs.open()
+    tabs.lag = () => 5
+    const order: number[] = []
+    await staggered(16, (i) => request(tab, i, () => order.push(i)))
+    expect(order).toEqual(range(16))
+  })
+
+  test.each(SERVERS)('although replies are lost, with %s', async (_, plain) => {
+    tabs.plain = plain
+    const tab = await tabs.open()
+    tabs.lag = () => 5
+    tabs.fate = lossy(tabs, 0.15)
+    const order: number[] = []
+    await staggered(16, (i) => request(tab, i, () => order.push(i)))
+    expect(order).toEqual(range(16))
+    expect(await tabs.until(tab.client.getEphemerals())).toEqual([])
+  })
+})
+
+test('a burst of shared requests takes as many round trips as a single one', async () => {
+  const locks = new Locks(await tabs.open())
+  await tabs.until(locks.request('doc', () => null))
+  tabs.lag = () => 50
+  const timeOf = async (count: number): Promise<number> => {
+    const start = tabs.server.now
+    await tabs.until(Promise.all(range(count).map(() => locks.acquire('doc', { mode: 'shared' }))))
+    return tabs.server.now - start
+  }
+  expect(await timeOf(60)).toBe(await timeOf(1))
+})
+
+test('a request that gives up before or while it joins leaves no node, and delays no other', async () => {
+  const tab = await tabs.open()
+  const locks = new Locks(tab)
+  await tabs.until(locks.request('doc', () => null))
+  tabs.lag = () => 20
+  const [early, late] = [new AbortController(), new AbortController()]
+  const calls = [early.signal, late.signal, new AbortController().signal].map((signal) =>
+    codeOf(locks.acquire('doc', { signal }).then((hold) => hold.release())),
+  )
+  early.abort()
+  await tabs.pass(10)
+  late.abort()
+  expect(await tabs.until(Promise.all(calls))).toEqual(['Aborted', 'Aborted', 'resolved'])
+  expect(await tabs.until(tab.client.getEphemerals())).toEqual([])
+})
+
+test('a steal does not take the lock from a later request of its own page', async () => {
+  const locks = new Locks(await tabs.open())
+  const order: string[] = []
+  const thief = locks.request('doc', { steal: true }, () => order.push('thief'))
+  await tabs.until(Promise.all([thief, locks.request('doc', () => order.push('later'))]))
+  expect(order).toEqual(['thief', 'later'])
+})
+
+test('items of a new plain queue are taken in the order of the calls', async () => {
+  const tab = await tabs.open()
+  tabs.lag = () => 5
+  await staggered(8, (i) => new PlainQueue(tab, 'mail').put(String(i)))
+  const taken: number[] = []
+  for (const _ of range(8)) taken.push(Number(textOrEmpty((await tabs.until(new PlainQueue(tab, 'mail').take())).data)))
+  expect(taken).toEqual(range(8))
+})
+
+test("a new barrier's calls take effect in their order", async () => {
+  const tab = await tabs.open()
+  const opened = new Barrier(tab, 'opened')
+  await tabs.until(Promise.all([opened.close(), opened.open()]))
+  expect(await tabs.until(codeOf(opened.wait({ timeout: 100 })))).toBe('resolved')
+  const closed = new Barrier(tab, 'closed')
+  const [, waited] = await tabs.until(Promise.all([closed.close(), codeOf(closed.wait({ timeout: 100 }))]))
+  expect(waited).toBe('Timeout')
+})
+
+test.each([
+  ['unconditionally', {}],
+  ['if it has no value', { ifVersion: null }],
+])('a cell that is set %s stores the value as it was at the call', async (_, condition) => {
+  const cell = new Cell<string[]>(await tabs.open(), 'order')
+  // In the second round, the cell's node exists.
+  for (const _ of range(2)) {
+    const items = ['bread']
+    const saving = cell.set(items, condition)
+    items.push('milk')
+    await tabs.until(saving)
+    expect((await tabs.until(cell.get()))?.value).toEqual(['bread'])
+    await tabs.until(cell.delete())
+  }
+})
