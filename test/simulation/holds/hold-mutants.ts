@@ -22,6 +22,11 @@ export const HOLD_MUTANTS: readonly Mutant[] = [
     edit('replica/page-session', 'else if (!this.#hasHolds || this.#confirmedAt === null) {', 'else {'),
   ),
   mutant(
+    'grant-unconfirmed',
+    'a request that has waited gets its lock from local reads, although the leader may not hear its page',
+    edit('recipes/hold', 'await confirmSession(client, path, signal)', ''),
+  ),
+  mutant(
     'hold-waits-for-stuck-worker',
     'a page without a connection leaves its holds to a worker that does not run',
     edit('client/hold-deadline', 'CATCH_UP_MS, () => this.expire()', 'CATCH_UP_MS, () => undefined'),
