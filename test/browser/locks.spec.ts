@@ -1,5 +1,7 @@
+import { fc } from '../fixtures/fast-check.ts'
 import { expect, test } from './fixtures.ts'
-import { open } from './in-page.ts'
+import { LONG_SESSION, open } from './in-page.ts'
+import { play, programs } from './lock-programs.ts'
 import { runWebLocks } from './web-locks-body.ts'
 
 test('the same code behaves alike on navigator.locks and keeper.locks', { tag: '@story' }, async ({ tabs }) => {
@@ -41,3 +43,27 @@ test('the same code behaves alike on navigator.locks and keeper.locks', { tag: '
   })
   expect(results[1]).toEqual(results[0])
 })
+
+for (const count of [1, 3]) {
+  for (const { form, tag, numRuns, seed } of [
+    { form: 'a few', tag: [], numRuns: 10, seed: count },
+    { form: 'many new', tag: ['@slow'], numRuns: 300, seed: Date.now() },
+  ]) {
+    test(`${form} programs of ${count} tabs get the grants and outcomes of navigator.locks`, { tag }, async ({
+      tabs,
+    }) => {
+      test.setTimeout(numRuns * 30_000)
+      const pages = await tabs(count)
+      for (const page of pages) await open(page, 'locks', LONG_SESSION)
+      let played = 0
+      const agrees = fc.asyncProperty(programs(count), async (steps) => {
+        // New names, so that the first requests have to create their queues.
+        const prefix = `${++played}:`
+        const expected = await play(pages, 'navigator', prefix, steps)
+        expect(await play(pages, 'keeper', prefix, steps)).toEqual(expected)
+      })
+      // A failure that depends on timing does not shrink reliably.
+      await fc.assert(agrees, { numRuns, seed, endOnFailure: true, includeErrorInReport: true })
+    })
+  }
+}
