@@ -14,7 +14,7 @@ export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top),
 export const REFERENCE: Readonly<Record<string, readonly string[]>> = {
   General: reference('concepts', 'limits', 'errors', 'cli'),
   Work: reference('jobs', 'tasks', 'retries', 'files', 'schedules', 'engines', 'outbox', 'guests'),
-  Coordination: reference('recipes', 'channels', 'tabs'),
+  Coordination: reference('recipes', 'channels', 'web-locks', 'tabs'),
   Devices: reference('devices', 'offline', 'node-devices', 'thin-clients', 'gateways'),
   'In your application': reference('frameworks', 'react', 'testing', 'inspector'),
   'In production': [...reference('hosting', 'security', 'disasters', 'upgrading'), 'docs/benchmarks.md'],
@@ -65,5 +65,5 @@ export const MOVED_GUIDES: Readonly<Record<string, string>> = {
   turn: 'reference/hosting#turn-servers',
   upgrading: 'reference/upgrading',
   waiting: 'guides/troubleshooting',
-  'web-locks': 'reference/recipes#locks',
+  'web-locks': 'reference/web-locks',
 }
