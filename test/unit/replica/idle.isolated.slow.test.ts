@@ -91,6 +91,23 @@ test.each([2000, 2100, 2200])('a resting replica aborts the holds of a session o
   expect(abortedAt - confirmedAt).toBeLessThanOrEqual(connectedLimit(timeout) + TIMES.tick)
 })
 
+test('a new hold counts from when its confirming write was sent, not from the last ping', async () => {
+  const { time, observer } = await leaderAndObserver()
+  const client = observer.client(10_000)
+  await during(time, client.create('/mine'))
+  const sentAt = time.now()
+  for (const end of observer.links) vi.spyOn(end, 'send').mockReturnValue(undefined as never)
+  await time.advance(2000)
+  let abortedAt = Number.POSITIVE_INFINITY
+  observer.replica.pageSession.keep(client.sessionId, true, time.now() - sentAt)
+  observer.replica.pageSession.onconfirmed = (age) => {
+    if (age === null) abortedAt = time.now()
+  }
+  await time.advance(10_000)
+  expect(abortedAt - sentAt).toBeGreaterThanOrEqual(connectedLimit(10_000))
+  expect(abortedAt - sentAt).toBeLessThanOrEqual(connectedLimit(10_000) + TIMES.tick)
+})
+
 test("a hidden page gets one of its worker's ticks in four, but only while its replica observes", async () => {
   const { time, leader, observer } = await leaderAndObserver()
   const ticks = ({ replica }: Tab): number => [1, 2, 3, 4].filter((tick) => wakesPage(replica.peer, tick)).length
