@@ -1,8 +1,15 @@
 // The intended differences between 0.8 and 0.9. README.md says how to add one.
 import { numbers } from '../programs/parts.ts'
-import { becomes, growsBy, type Intended, intended } from './entries.ts'
+import { becomes, growsBy, type Intended, intended, intendedIn } from './entries.ts'
 
 export const IN_0_9: readonly Intended[] = [
+  intendedIn('`timeout: 0`', / in free with \{timeout: 0\}$/, {
+    'times of grants to the subject': [1010],
+    'times of the signal of the subject': [5010],
+    'outcome of the signal of the subject': ['LockLost released'],
+    'times of the call of the subject': [5010],
+    'outcome of the call of the subject': ['held'],
+  }),
   intended(
     'only for an interval',
     'engines',

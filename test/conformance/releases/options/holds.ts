@@ -183,7 +183,9 @@ export const HOLDS: readonly Case[] = [
     { ifAvailable: [true, false] },
   ),
   ...(['Locks.request', 'Semaphore.request'] as const).flatMap((call) =>
-    [{ ifAvailable: true }, { timeout: 1000 }].flatMap((base) => vary(call, { free: free(TAKES[call]) }, {}, { base })),
+    [{ ifAvailable: true }, { timeout: 1000 }, { timeout: 0 }].flatMap((base) =>
+      vary(call, { free: free(TAKES[call]) }, {}, { base }),
+    ),
   ),
   ...Object.entries(TAKES).flatMap(([call, take]) => [
     ...vary(
