@@ -257,3 +257,13 @@ it("a power cut in the middle of an observer's journal shortens its log, and doe
   for (const { bytes } of journals.files.values()) bytes.fill(0xee, middle, middle + 4)
   expect((await open()).recovered).toMatchObject({ entries: [MARK, entry(0, 2)], demoted: false })
 })
+
+it('closing does not apply the commit point of a history that was set aside to the one that replaced it', async () => {
+  const { open } = await logWithJournal()
+  const { log } = await open()
+  await log.write([{ kind: 'append', entries: run(1, 1, 5) }], { relaxed: false, committed: makeZxid(1, 4) })
+  const entries = [MARK, ...run(1, 1, 3)]
+  await log.write([{ kind: 'setAside' }, { kind: 'append', entries }], { relaxed: false, committed: makeZxid(1, 1) })
+  await log.close()
+  expect((await open()).recovered).toMatchObject({ entries, committed: makeZxid(1, 1) })
+})
