@@ -182,6 +182,15 @@ test("the tutorial's worker of 0.5 runs a task", async ({ tabs }) => {
   expect(await run(page, TUTORIAL_WORK.replace(/^import .*/m, '') + use, [module])).toEqual(['4'])
 })
 
+const EMBEDDINGS = example('0.8 engines.md 2')
+test('the jobs of the guide to engines of 0.8 run without batches', async ({ tabs }) => {
+  const [page] = (await tabs(1)) as [Page]
+  // test/integration/real-engines runs the guide's module, which has not changed, on a real model.
+  const module =
+    "// embed.js\nimport { serveTasks } from 'tabkeeper'\nserveTasks({ embed: (data) => ({ dims: [1, 4], data }) })"
+  expect(await run(page, EMBEDDINGS, [module])).toEqual(['1 x 4: 1,2,3,4', '1 x 4: 5,2,3,4'])
+})
+
 const TUTORIAL_GROUP = example('0.5 tutorial.md 12')
 test("the tutorial's group of 0.5 shows its invitation", async ({ tabs, servers }) => {
   const [page] = (await tabs(1)) as [Page]
