@@ -3,8 +3,10 @@
 import { afterEach, beforeEach, describe, expect, type Mock, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { JobProgress } from '../../../src/task-client/jobs/job-types.ts'
+import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { pausedJobsOf } from '../../../src/task-model/records/paused-jobs.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
+import { WatchedSettings } from '../../../src/task-worker/watched-settings.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import type { Tab } from '../recipes/tabs.ts'
@@ -168,6 +170,37 @@ describe('pause', () => {
       await tabs.until(old.queue.job('again').then((same) => same?.delete()))
     }
     expect(await storedPauses()).toBe(1)
+  })
+
+  test('ends with a cancellation that follows it without a wait', async () => {
+    const job = await map('work', [1])
+    await tabs.until(Promise.all([job.pause(), job.cancel()]))
+    expect(await storedPauses()).toBe(0)
+  })
+
+  test.each(['cancel', 'delete'] as const)('does not make the %s calls of other jobs take turns', async (ending) => {
+    const jobs = await tabs.until(Promise.all(numbers(41).map((n) => here.queue.map('work', [n]))))
+    await tabs.until(Promise.all(jobs.map(({ added }) => added)))
+    tabs.step = 10
+    tabs.lag = () => 50
+    const timeOf = async (some: typeof jobs): Promise<number> => {
+      const since = here.tab.clock.now()
+      await tabs.until(Promise.all(some.map((job) => job[ending]())))
+      return here.tab.clock.now() - since
+    }
+    const one = await timeOf(jobs.slice(0, 1))
+    expect(await timeOf(jobs.slice(1))).toBeLessThan(2 * one)
+  })
+
+  test('is ignored by a worker that has read it between two leaders, if the next one ignores it', async () => {
+    await tabs.until((await map('work', [1])).pause())
+    leader.expire()
+    await tabs.pass(100)
+    const settings = new WatchedSettings(new QueuePaths('q'))
+    expect((await tabs.until(settings.read(here.tab.client))).pausedJobs.size).toBe(1)
+    await tabs.dispatch({}, 10_000, false, RELEASE_0_8)
+    await tabs.pass(1000)
+    expect((await tabs.until(settings.read(here.tab.client))).pausedJobs.size).toBe(0)
   })
 
   test.each(OLDER)('says that a leader of %s ignores it, and holds under the next one', async (_, release) => {
