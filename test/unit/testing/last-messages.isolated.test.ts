@@ -16,7 +16,7 @@ async function listen(): Promise<unknown[]> {
 
 test.each([
   ['stays open', false, 1_000_000],
-  ['is closed too', true, 10_000],
+  ['is closed too', true, 1_000_000],
 ])('close() sends what was posted to a new channel that %s', async (_, closesChannel, size) => {
   const heard = await listen()
   const popup = await ensemble.open()
@@ -32,6 +32,14 @@ test.each([
     size,
     'last',
   ])
+})
+
+test('a large message arrives although its channel is closed immediately', async () => {
+  const heard = await listen()
+  const channel = (await ensemble.open()).channel('results')
+  channel.postMessage(new Uint8Array(1_000_000))
+  channel.close()
+  await vi.waitFor(() => expect(heard).toHaveLength(1), 3000)
 })
 
 test.each([1, 2, 3])('%i keepers that have just posted close without a timer', async (count) => {
