@@ -114,6 +114,15 @@ interface Grant extends Pick<Hold, 'name' | 'mode'> {
   readonly earlier?: Promise<unknown> | undefined
 }
 
+/** When a confirming write was sent, and for how many milliseconds after that a hold may open. */
+interface Confirmation {
+  readonly sentAt: number
+  readonly ageMax: number
+}
+
+/** The confirmation with which each session has opened its latest hold. */
+const lastUsed = new WeakMap<ZnodeClient, Confirmation>()
+
 /**
  * Restarts the session's timeout at the leader, or rejects if the session or its node is gone. A
  * `sync` proves less: it also succeeds while the end of the session is proposed but not committed.
@@ -163,23 +172,31 @@ export async function openHold(
     else if (!end.signal.aborted) look().catch((error: unknown) => lose(hasCode(error, 'NoNode') ? 'revoked' : 'lost'))
   }
   const deadline = policy === undefined ? holdDeadlines.get(client) : undefined
-  let confirmedAt = grant.confirmedAt ?? Number.NEGATIVE_INFINITY
-  /** How old the confirmation may be. It doubles with each one, so that a slow link gets its turn. */
-  let ageMax = confirmEvery(client.sessionTimeout)
-  const isUnconfirmed = (): boolean => deadline?.isInDoubt === true || clock.now() - confirmedAt > ageMax
+  let confirmation: Confirmation = {
+    sentAt: grant.confirmedAt ?? Number.NEGATIVE_INFINITY,
+    ageMax: confirmEvery(client.sessionTimeout),
+  }
+  const age = (): number => clock.now() - confirmation.sentAt
+  const isUnconfirmed = (): boolean => deadline?.isInDoubt === true || age() > confirmation.ageMax
   let stat: Stat
   try {
     // The state listener below sees only later changes, so it would miss an interruption that has
     // already begun. In that case read again, which waits until the connection is back.
     do {
       if (isUnconfirmed()) {
-        confirmedAt = clock.now()
-        ageMax = Math.min(2 * ageMax, connectedLimit(client.sessionTimeout))
+        // The limit doubles with each confirmation, so that a slow link gets its turn.
+        const ageMax = Math.min(2 * confirmation.ageMax, connectedLimit(client.sessionTimeout))
+        confirmation = { sentAt: clock.now(), ageMax }
         await confirmSession(client, path, signal)
         if (deadline !== undefined) deadline.isInDoubt = false
       }
       stat = await look(signal)
-      if (earlier !== undefined) await unlessAborted(earlier, signal)
+      if (earlier !== undefined) {
+        await unlessAborted(earlier, signal)
+        // Otherwise each request of a burst would confirm the session again, one after the other.
+        const last = lastUsed.get(client)
+        if (last !== undefined && last.sentAt >= confirmation.sentAt) confirmation = last
+      }
     } while (isUnconfirmed() || (policy !== 'lost' && client.state === 'suspended'))
     // The session may have ended while earlier requests were pending.
     const over = sessionEnd(client)
@@ -197,7 +214,8 @@ export async function openHold(
     },
     { signal: end.signal },
   )
-  deadline?.add(() => lose('suspended'), end.signal, clock.now() - confirmedAt)
+  lastUsed.set(client, confirmation)
+  deadline?.add(() => lose('suspended'), end.signal, age())
   let released: Promise<void> | null = null
   const release = (): Promise<void> => {
     lose('released')
