@@ -16,7 +16,7 @@ import { abortError } from '../client/abort.ts'
 import type { Op } from '../client/api.ts'
 import { pinSession } from './across-sessions.ts'
 import { checkWhole } from './arguments.ts'
-import { inTurn } from './call-order.ts'
+import { startInTurn } from './call-order.ts'
 import { nonce, type RecipeContext } from './context.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
 import { fromJson } from './json.ts'
@@ -54,13 +54,13 @@ export class Barrier extends Opaque {
   /** Closes the barrier. Idempotent. */
   async close(): Promise<void> {
     const { client } = this.#context
-    await inTurn(this.#context, this.#path, () => ensureNode(client, this.#path))
+    await startInTurn(this.#context, this.#path, () => ensureNode(client, this.#path))
   }
 
   /** Opens the barrier, which releases all waiting pages. Idempotent. */
   open(): Promise<void> {
     const { client } = this.#context
-    return inTurn(this.#context, this.#path, () => deleteNode(client, this.#path))
+    return startInTurn(this.#context, this.#path, () => deleteNode(client, this.#path))
   }
 
   /**
@@ -69,15 +69,18 @@ export class Barrier extends Opaque {
    * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired` or `Closed`.
    */
   async wait(options: WaitOptions = {}): Promise<void> {
-    const { client, clock } = this.#context
+    const session = pinSession(this.#context)
+    const { client, clock } = session
     using wait = waitSignal(clock, options)
     wait.signal.throwIfAborted()
     // The creation zxid of the gate that this wait saw first. A different one means that the
     // barrier was opened and closed again in between.
     let closedAt: Zxid | null = null
     const isOpen = async (watch: Watch): Promise<boolean> => {
-      // The read must not overtake this session's earlier calls of `close` and `open`.
-      const node = await inTurn({ client }, this.#path, () => dataOrNull(client, this.#path, { watch }))
+      // The read must not overtake this session's earlier calls of `close` and `open`. Later calls
+      // need not wait for its reply, so the turn ends when it is sent.
+      const send = async () => ({ reply: dataOrNull(client, this.#path, { watch }) })
+      const node = await (await startInTurn(session, this.#path, send)).reply
       closedAt ??= node?.stat.czxid ?? null
       return node === null || node.stat.czxid !== closedAt
     }

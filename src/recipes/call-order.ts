@@ -26,6 +26,15 @@ export async function inTurn<T>(
   }
 }
 
+/**
+ * Like `inTurn`, but starts the step synchronously if no other is pending. Its first request then
+ * precedes whatever the program calls next, such as `keeper.close()`.
+ */
+export function startInTurn<T>(context: RecipeContext, path: string, step: () => Promise<T>): Promise<T> {
+  const started = pending.get(context.client)?.has(path) === true ? null : step()
+  return inTurn(context, path, () => started ?? step())
+}
+
 /** For each session and lock queue with pending requests: resolves when all of them have settled. */
 const requested = new WeakMap<ZnodeClient, Map<string, Promise<unknown>>>()
 

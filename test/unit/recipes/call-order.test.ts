@@ -58,10 +58,11 @@ describe.each(Object.entries(REQUESTS))('%s are granted in the order of the call
   })
 })
 
-test('a burst of shared requests takes as many round trips as a single one', async () => {
+// On the slower links, the session must be confirmed again before the holds open.
+test.each([50, 200, 600])('with a lag of %i ms, a burst of shared requests takes as long as one', async (lag) => {
   const locks = new Locks(await tabs.open())
   await tabs.until(locks.request('doc', () => null))
-  tabs.lag = () => 50
+  tabs.lag = () => lag
   const timeOf = async (count: number): Promise<number> => {
     const start = tabs.server.now
     await tabs.until(Promise.all(range(count).map(() => locks.acquire('doc', { mode: 'shared' }))))
@@ -101,6 +102,51 @@ test('items of a new plain queue are taken in the order of the calls', async () 
   const taken: number[] = []
   for (const _ of range(8)) taken.push(Number(textOrEmpty((await tabs.until(new PlainQueue(tab, 'mail').take())).data)))
   expect(taken).toEqual(range(8))
+})
+
+test('a burst of items on separate objects takes as many round trips as a few', async () => {
+  const tab = await tabs.open()
+  await tabs.until(new PlainQueue(tab, 'mail').put('first'))
+  tabs.lag = () => 50
+  const timeOf = async (count: number): Promise<number> => {
+    const start = tabs.server.now
+    await tabs.until(Promise.all(range(count).map((i) => new PlainQueue(tab, 'mail').put(String(i)))))
+    return tabs.server.now - start
+  }
+  expect(await timeOf(60)).toBe(await timeOf(2))
+})
+
+test('items that exceed the size of a transaction are all added, and one that is too large fails alone', async () => {
+  const tab = await tabs.open()
+  const sizes = [600_000, 600_001, 10, 5_000_000, 11]
+  const calls = sizes.map((size) => codeOf(new PlainQueue(tab, 'mail').put(new Uint8Array(size))))
+  expect(await tabs.until(Promise.all(calls))).toEqual(['resolved', 'resolved', 'resolved', 'TooLarge', 'resolved'])
+  for (const size of sizes.toSpliced(3, 1))
+    expect((await tabs.until(new PlainQueue(tab, 'mail').take())).data).toHaveLength(size)
+})
+
+test("one object's items keep their order when the session expires", async () => {
+  const tab = await tabs.openLasting()
+  const queue = new PlainQueue(tab, 'mail')
+  tabs.lag = () => 50
+  const calls = range(6).map((i) => codeOf(queue.put(String(i))))
+  const { client } = tab
+  tab.expire()
+  while (tab.client === client) await tabs.pass(5)
+  await tabs.until(Promise.all([...calls, queue.put('6')]))
+  const taken: string[] = []
+  while ((await tabs.until(queue.size())) > 0) taken.push(textOrEmpty((await tabs.until(queue.take())).data))
+  // The first calls have rejected with their session.
+  expect(taken.slice(-2)).toEqual(['5', '6'])
+  expect(taken).toEqual(taken.toSorted())
+})
+
+test('a barrier is opened although the keeper closes right after the call', async () => {
+  const [leaving, staying] = [await tabs.open(), await tabs.open()]
+  const barrier = new Barrier(leaving, 'gate')
+  await tabs.until(barrier.close())
+  await tabs.until(Promise.allSettled([barrier.open(), leaving.client.close()]))
+  expect(await tabs.until(codeOf(new Barrier(staying, 'gate').wait({ timeout: 100 })))).toBe('resolved')
 })
 
 test("a new barrier's calls take effect in their order", async () => {

@@ -1,0 +1,95 @@
+// Adds a keeper's items to a plain queue in the order of its calls, also across sessions. A write may
+// have to be retried, and a later item must not overtake it then. So one transaction per queue is in
+// flight at a time. Concurrent calls on separate PlainQueue objects share one.
+import { hasCode } from '../base/errors.ts'
+import type { Op } from '../client/api.ts'
+import { AsyncMutex } from './async-mutex.ts'
+import type { RecipeContext } from './context.ts'
+import type { ExactlyOnceWriter } from './exactly-once.ts'
+import { ensureNode } from './nodes.ts'
+import { sessionIsOver } from './retry.ts'
+
+/** The most items that one transaction adds. */
+const BATCH_MAX = 100
+
+interface Item {
+  readonly create: Op
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+/**
+ * The items of one transaction, by the writer of their PlainQueue object. It has one item of each,
+ * because the end of a session leaves the outcome of all its items unknown.
+ */
+type Batch = Map<ExactlyOnceWriter, Item>
+
+/** The pending transactions of one queue. `open` is the last one, until it starts. */
+interface Backlog {
+  readonly mutex: AsyncMutex
+  open: Batch | null
+  batches: number
+}
+
+const backlogs = new WeakMap<RecipeContext, Map<string, Backlog>>()
+
+/** Applies `create` exactly once, after the earlier items of this context in the node `queue`. */
+export function addInOrder(
+  context: RecipeContext,
+  queue: string,
+  writer: ExactlyOnceWriter,
+  create: Op,
+): Promise<void> {
+  return new Promise((resolve, reject) => nextBatch(context, queue, writer).set(writer, { create, resolve, reject }))
+}
+
+/** Returns the batch that this writer's next item joins, and schedules it if it is new. */
+function nextBatch(context: RecipeContext, queue: string, writer: ExactlyOnceWriter): Batch {
+  const queues = backlogs.get(context) ?? new Map<string, Backlog>()
+  const backlog = queues.get(queue) ?? { mutex: new AsyncMutex(context.readsOffline), open: null, batches: 0 }
+  backlogs.set(context, queues.set(queue, backlog))
+  const { open } = backlog
+  if (open !== null && open.size < BATCH_MAX && !open.has(writer)) return open
+  const batch: Batch = new Map()
+  backlog.open = batch
+  backlog.batches++
+  const seal = (): Item[] => {
+    if (backlog.open === batch) backlog.open = null
+    return [...batch.values()]
+  }
+  void backlog.mutex
+    .run(() => add(context, queue, writer, seal()))
+    .catch((error: unknown) => {
+      for (const { reject } of seal()) reject(error)
+    })
+    .finally(() => --backlog.batches === 0 && queues.delete(queue))
+  return batch
+}
+
+/** Adds the items and settles them. Rejects if the session has ended, and the caller rejects the rest. */
+async function add(
+  context: RecipeContext,
+  queue: string,
+  writer: ExactlyOnceWriter,
+  items: readonly Item[],
+): Promise<void> {
+  const creates = items.map(({ create }) => create)
+  try {
+    for (;;) {
+      try {
+        await writer.commit(creates)
+        break
+      } catch (error) {
+        if (!hasCode(error, 'NoNode')) throw error
+      }
+      await ensureNode(context.client, queue)
+    }
+    for (const { resolve } of items) resolve()
+  } catch (error) {
+    if (sessionIsOver(error)) throw error
+    // Some of the items may fit into a packet or a quota, although all of them do not.
+    if (items.length > 1 && hasCode(error, 'QuotaExceeded', 'TooLarge'))
+      for (const item of items) await add(context, queue, writer, [item])
+    else for (const { reject } of items) reject(error)
+  }
+}
