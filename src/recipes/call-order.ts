@@ -39,8 +39,8 @@ export function startInTurn<T>(context: RecipeContext, path: string, step: () =>
 const requested = new WeakMap<ZnodeClient, Map<string, Promise<unknown>>>()
 
 /**
- * Registers a request for a lock or permits. `earlier` resolves when the session's earlier requests
- * in that queue have been granted or have failed. Dispose of the result when this one has.
+ * Registers a request for a shared lock or permits. `earlier` resolves when the session's earlier
+ * ones in that queue have been granted or have failed. Dispose of the result when this one has.
  */
 export function placeInLine(
   client: ZnodeClient,

@@ -87,6 +87,17 @@ test('a request that gives up before or while it joins leaves no node, and delay
   expect(await tabs.until(tab.client.getEphemerals())).toEqual([])
 })
 
+test('a shared request is granted when the node of an earlier exclusive one is deleted', async () => {
+  const [tab, other] = [await tabs.open(), await tabs.open()]
+  await tabs.until(new Locks(other).acquire('doc', { mode: 'shared' }))
+  void codeOf(new Locks(tab).acquire('doc'))
+  const shared = codeOf(new Locks(tab).acquire('doc', { mode: 'shared', timeout: 2000 }))
+  await tabs.pass(100)
+  const { children } = await tabs.until(other.client.getChildren('/tk/locks/doc'))
+  await tabs.until(other.client.delete(`/tk/locks/doc/${children.find((name) => name.startsWith('exclusive'))}`))
+  expect(await tabs.until(shared)).toBe('resolved')
+})
+
 test('a steal does not take the lock from a later request of its own page', async () => {
   const locks = new Locks(await tabs.open())
   const order: string[] = []
@@ -128,17 +139,18 @@ test('items that exceed the size of a transaction are all added, and one that is
 test("one object's items keep their order when the session expires", async () => {
   const tab = await tabs.openLasting()
   const queue = new PlainQueue(tab, 'mail')
+  await tabs.until(queue.put('-1'))
   tabs.lag = () => 50
-  const calls = range(6).map((i) => codeOf(queue.put(String(i))))
+  const calls = range(30).map((i) => codeOf(queue.put(String(i))))
   const { client } = tab
   tab.expire()
   while (tab.client === client) await tabs.pass(5)
-  await tabs.until(Promise.all([...calls, queue.put('6')]))
-  const taken: string[] = []
-  while ((await tabs.until(queue.size())) > 0) taken.push(textOrEmpty((await tabs.until(queue.take())).data))
+  await tabs.until(Promise.all([...calls, queue.put('30')]))
+  const taken: number[] = []
+  while ((await tabs.until(queue.size())) > 0) taken.push(Number(textOrEmpty((await tabs.until(queue.take())).data)))
   // The first calls have rejected with their session.
-  expect(taken.slice(-2)).toEqual(['5', '6'])
-  expect(taken).toEqual(taken.toSorted())
+  expect(taken.slice(-2)).toEqual([29, 30])
+  expect(taken).toEqual(taken.toSorted((a, b) => a - b))
 })
 
 test('a barrier is opened although the keeper closes right after the call', async () => {
