@@ -38,6 +38,13 @@ declare global {
   }
 }
 
+/**
+ * The library has its own copy of Comlink. If this copy's last proxy were garbage collected, it would
+ * tell the worker to stop answering both.
+ */
+const services = new Set<Remote<ReplicaService>>()
+Object.assign(window, { services })
+
 window.openFiles = async (options) => {
   let worker: Worker | undefined
   const keeper = await Keeper.open({
@@ -48,6 +55,7 @@ window.openFiles = async (options) => {
     },
   })
   const service: Remote<ReplicaService> = wrap<ReplicaService>(worker as Worker)
+  services.add(service)
   const { port1, port2 } = new MessageChannel()
   await service.connectFiles(transfer(port2, [port2]))
   const files = filesBehind(port1)
