@@ -8,11 +8,11 @@ import { launchChromium } from '../test/browser/chromium.ts'
 import { serve } from '../test/browser/serve.ts'
 import { LATEST_RELEASE, pageOf } from '../test/fixtures/releases/releases.ts'
 import { HANDLERS, type Kind, measure, offer, type Round } from './map-page.ts'
-import { machine } from './report.ts'
+import { machine, median } from './report.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
 const ITEMS = 100_000
-const ROUNDS = 3
+const ROUNDS = 9
 const KINDS: readonly Kind[] = ['read', 'copy', 'negate']
 const WARM_UP = 40
 
@@ -75,26 +75,40 @@ async function mapNumbers(count: number): Promise<number> {
   return took
 }
 
-async function items(origin: string): Promise<void> {
-  await using stage = new Stage(origin)
+/** Opens three tabs with a worker each, and returns the last one. */
+async function threeWorkers(stage: Stage): Promise<Page> {
   const pages = [await stage.member(), await stage.member(), await stage.member()] as const
   for (const page of pages) {
     await page.evaluate(
       async () => void (await window.keeper.queue('q').worker({ double: (n: number) => 2 * n }, { slots: 4 })),
     )
   }
-  await sleep(SETTLED_AFTER)
-  const times: string[] = []
-  while (times.length < ROUNDS) times.push(((await pages[2].evaluate(mapNumbers, ITEMS)) / 1000).toFixed(1))
-  console.log(`${ITEMS} trivial items in three tabs (target: 5 s): ${times.join(', ')} s`)
+  return pages[2]
 }
 
-/**
- * Each measurement has a new browser, because IndexedDB continues to work in the background long
- * after a commit, which would count against the next one.
- */
-async function timeInNewBrowser(origin: string, round: Round): Promise<number> {
-  await using stage = new Stage(origin)
+const comparedWithRelease = (today: readonly number[], released: readonly number[]): string =>
+  `${(median(today) / median(released)).toFixed(2)} times as long as ${LATEST_RELEASE}`
+
+/** The two builds take turns, so that a change of the machine's speed affects both. */
+async function items(origin: string): Promise<void> {
+  await using ofToday = new Stage(origin)
+  await using ofRelease = new Stage(origin, 'released')
+  const pages = { today: await threeWorkers(ofToday), released: await threeWorkers(ofRelease) }
+  await sleep(SETTLED_AFTER)
+  const today: number[] = []
+  const released: number[] = []
+  while (today.length < ROUNDS) {
+    today.push(await pages.today.evaluate(mapNumbers, ITEMS))
+    released.push(await pages.released.evaluate(mapNumbers, ITEMS))
+  }
+  const seconds = today.map((ms) => (ms / 1000).toFixed(1)).join(', ')
+  console.log(
+    `${ITEMS} trivial items in three tabs (target: 5 s): ${seconds} s; ${comparedWithRelease(today, released)}`,
+  )
+}
+
+async function timeInNewBrowser(origin: string, round: Round, build?: keyof typeof BUILDS): Promise<number> {
+  await using stage = new Stage(origin, build)
   const page = round.byHand === undefined ? await stage.member() : await stage.page()
   if (round.byHand === undefined) await page.evaluate(offer, { source: stage.source })
   await page.evaluate(measure, { ...round, count: WARM_UP })
@@ -106,8 +120,9 @@ async function files(origin: string, counts = [2000, 10_000]): Promise<void> {
     for (const kind of KINDS) {
       const byHand = await timeInNewBrowser(origin, { kind, count, byHand: HANDLERS })
       const map = await timeInNewBrowser(origin, { kind, count })
+      const released = await timeInNewBrowser(origin, { kind, count }, 'released')
       console.log(
-        `${kind}, ${count} items: ${map.toFixed(2)} ms each; by hand ${byHand.toFixed(2)}; ${(map / byHand).toFixed(2)} times (target: 1.5)`,
+        `${kind}, ${count} items: ${map.toFixed(2)} ms each; by hand ${byHand.toFixed(2)}; ${(map / byHand).toFixed(2)} times (target: 1.5); ${comparedWithRelease([map], [released])}`,
       )
     }
   }
