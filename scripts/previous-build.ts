@@ -1,7 +1,7 @@
 // Builds earlier releases from the git history, with pinned dependencies.
 //
 //   npx tsx scripts/previous-build.ts <commit or number>…   also writes their committed fixtures
-//   npx tsx scripts/previous-build.ts --cache [<number>…]   builds what the cache lacks; all by default
+//   npx tsx scripts/previous-build.ts --cache [<number>…]   builds what the cache lacks
 //
 // test/fixtures/releases/releases.ts describes the files.
 import { execFileSync } from 'node:child_process'

@@ -35,7 +35,9 @@ export class OwnedNodes {
     return this.#paths.size === 0 && this.#uncertain === 0
   }
 
-  /** Stops counting a node that excludes no other page, such as that of a member with a random id. */
+  /**
+   * Stops counting a node that excludes no other page, such as that of a member with a random id.
+   */
   ignore(path: string): void {
     this.#paths.delete(path)
   }

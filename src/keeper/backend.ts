@@ -49,7 +49,9 @@ export interface Backend {
   readonly copies?: SetAsideCopies
   /** The id of the ensemble. Absent unless the replica runs in a browser. */
   readonly ensembleId?: EnsembleId
-  /** True if this browser held data of the ensemble when the page opened it, or from a server log. */
+  /**
+   * True if this browser held data of the ensemble when the page opened it, or from a server log.
+   */
   readonly holdsData?: boolean
   /** Called when the page's replica has restarted, or has caught up from a server log. */
   onrenewed?: (() => void) | null

@@ -2,14 +2,14 @@
  * Listens to the browser's lifecycle events (Page Lifecycle; HTML 7.4) for the whole library, and
  * calls its subscribers in this order:
  *
- * - `freeze` and `pagehide`: `work`, the application's listeners, `session`. So task workers and the
- *   application can still write.
+ * - `freeze` and `pagehide`: `work`, the application's listeners, `session`. So task workers and
+ *   the application can still write.
  * - All other events: `session`, `work`, the application's listeners. So lost holds have aborted
  *   before anything continues.
  *
  * The browser sets two limits. An application's listener comes first if it was added to the same
- * target earlier and captures, or in Chromium even if it does not. And its `pagehide` listener comes
- * last if it was added after the latest `session` subscriber.
+ * target earlier and captures, or in Chromium even if it does not. And its `pagehide` listener
+ * comes last if it was added after the latest `session` subscriber.
  */
 import { attempt } from '../signaling/uncaught.ts'
 
@@ -29,7 +29,9 @@ const subscribers = new Set<Subscription & { readonly type: string; readonly lis
 /** Removes the listener that calls the `session` subscribers of `pagehide`. */
 let lastOnHide: AbortController | null = null
 
-/** Calls `listener` on each such event until `signal` aborts. Outside a page, none may ever come. */
+/**
+ * Calls `listener` on each such event until `signal` aborts. Outside a page, none may ever come.
+ */
 export function onPageEvent(type: PageEventType, listener: Listener, subscription: Subscription = {}): void {
   const { rank = 'work', signal } = subscription
   if (signal?.aborted) return

@@ -47,7 +47,9 @@ export type State =
 
 /** Times are in milliseconds, on a monotonic clock. */
 export type Fact =
-  /** With `keepsReplica`, the page has no script from which it could start another worker offline. */
+  /**
+   * With `keepsReplica`, the page has no script from which it could start another worker offline.
+   */
   | { readonly kind: 'frozen'; readonly keepsReplica: boolean }
   | { readonly kind: 'resumed' }
   /** The page enters the back/forward cache, where the browser may freeze it too. */
@@ -61,7 +63,9 @@ export type Fact =
       readonly isOffline: boolean
     }
   | { readonly kind: 'waited' }
-  /** The replica has stopped, because another tab has taken its log over, or a better log is free. */
+  /**
+   * The replica has stopped, because another tab has taken its log over, or a better log is free.
+   */
   | { readonly kind: 'otherLogNeeded' }
   /** The replica has stopped because of an error that a restart may cure. */
   | { readonly kind: 'failed'; readonly error: KeeperError; readonly now: number }
@@ -134,7 +138,9 @@ export function step(state: State, fact: Fact): Step {
   }
 }
 
-/** Parks the replica. A worker that the browser suspended would keep its Web Locks from other tabs. */
+/**
+ * Parks the replica. A worker that the browser suspended would keep its Web Locks from other tabs.
+ */
 function onAway(state: Exclude<State, { kind: 'ended' }>, fact: Extract<Fact, { kind: 'frozen' | 'cached' }>): Step {
   const cause = fact.kind
   if (state.kind === 'parked') return [cause === 'cached' ? { ...state, cause } : state, []]

@@ -1,6 +1,6 @@
-// Adds a keeper's items to a plain queue in the order of its calls, also across sessions. A write may
-// have to be retried, and a later item must not overtake it then. So one transaction per queue is in
-// flight at a time. Concurrent calls on separate PlainQueue objects share one.
+// Adds a keeper's items to a plain queue in the order of its calls, also across sessions. A write
+// may have to be retried, and a later item must not overtake it then. So one transaction per queue
+// is in flight at a time. Concurrent calls on separate PlainQueue objects share one.
 import { hasCode } from '../base/errors.ts'
 import type { Op } from '../client/api.ts'
 import { AsyncMutex } from './async-mutex.ts'
@@ -66,7 +66,10 @@ function nextBatch(context: RecipeContext, queue: string, writer: ExactlyOnceWri
   return batch
 }
 
-/** Adds the items and settles them. Rejects if the session has ended, and the caller rejects the rest. */
+/**
+ * Adds the items and settles them. Rejects if the session has ended, and the caller rejects the
+ * rest.
+ */
 async function add(
   context: RecipeContext,
   queue: string,

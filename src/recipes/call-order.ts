@@ -35,7 +35,9 @@ export function startInTurn<T>(context: RecipeContext, path: string, step: () =>
   return inTurn(context, path, () => started ?? step())
 }
 
-/** For each session and lock queue with pending requests: resolves when all of them have settled. */
+/**
+ * For each session and lock queue with pending requests: resolves when all of them have settled.
+ */
 const requested = new WeakMap<ZnodeClient, Map<string, Promise<unknown>>>()
 
 /**

@@ -57,7 +57,9 @@ export function enterQueue(
   return unlessGivenUp(client, created, signal)
 }
 
-/** Like `stealLock`, after this session's earlier requests have joined and before its later ones do. */
+/**
+ * Like `stealLock`, after this session's earlier requests have joined and before its later ones do.
+ */
 export function stealInTurn(client: ZnodeClient, random: Random, queue: string, signal: AbortSignal): Promise<string> {
   gathering.get(client)?.delete(queue)
   const created = inTurn({ client }, queue, async () => {
@@ -91,7 +93,9 @@ function nextBatch(client: ZnodeClient, queue: string): Request[] {
   return batch
 }
 
-/** Creates the nodes of these requests, and settles each request that is not aborted. Never rejects. */
+/**
+ * Creates the nodes of these requests, and settles each request that is not aborted. Never rejects.
+ */
 async function join(client: ZnodeClient, queue: string, requests: readonly Request[]): Promise<void> {
   try {
     for (;;) {

@@ -67,7 +67,10 @@ export class ItemJournal {
     else if (this.#isDue()) await this.#becomeLong()
   }
 
-  /** Each call reads the clock, because a handler that blocks its thread keeps the timer from firing. */
+  /**
+   * Each call reads the clock, because a handler that blocks its thread keeps the timer from
+   * firing.
+   */
   #isDue(): boolean {
     const left = this.#longAt - this.#clock.now()
     if (left <= 0) return true

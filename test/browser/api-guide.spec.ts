@@ -14,7 +14,9 @@ const CORS = {
   'access-control-expose-headers': 'retry-after',
 }
 
-/** Starts an API that bans its client at the fifth request, refuses row 2, and fails once for row 3. */
+/**
+ * Starts an API that bans its client at the fifth request, refuses row 2, and fails once for row 3.
+ */
 async function serveApi() {
   const requests: { readonly row: string; readonly key: unknown; readonly at: number; readonly status: number }[] = []
   let bannedUntil = 0

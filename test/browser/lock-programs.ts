@@ -8,7 +8,9 @@ export type Implementation = 'navigator' | 'keeper'
 interface Request {
   readonly name: 'a' | 'b'
   readonly mode: LockMode
-  /** `navigator.locks` allows only one of these options. An `aborted` signal aborts before the call. */
+  /**
+   * `navigator.locks` allows only one of these options. An `aborted` signal aborts before the call.
+   */
   readonly option: 'none' | 'signal' | 'aborted' | 'ifAvailable' | 'steal'
   /** A brief callback ends immediately. Any other one waits for a step that releases it. */
   readonly isBrief: boolean
@@ -145,7 +147,9 @@ async function readQueues([implementation, prefix]: readonly [Implementation, st
   return Promise.all(queues)
 }
 
-/** Waits until nothing moves any more: the queues have exactly the requests that the tabs expect. */
+/**
+ * Waits until nothing moves any more: the queues have exactly the requests that the tabs expect.
+ */
 async function settled(pages: readonly Page[], implementation: Implementation, prefix: string) {
   const observe = () =>
     Promise.all(pages.map((page) => page.evaluate(() => window.played.map(({ observed }) => observed))))

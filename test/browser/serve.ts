@@ -58,8 +58,8 @@ const serveSources = (top: string): Promise<ViteDevServer> =>
   })
 
 /**
- * Serves the pages of the tests, the benches and the demo, on a port of the system's choice. They run
- * the package in lib/, unless `sources` is given.
+ * Serves the pages of the tests, the benches and the demo, on a port of the system's choice. They
+ * run the package in lib/, unless `sources` is given.
  */
 export async function serve(sources?: Sources): Promise<Serving> {
   const isSaved = IS_PREBUILT && sources === undefined

@@ -39,8 +39,8 @@ declare global {
 }
 
 /**
- * The library has its own copy of Comlink. If this copy's last proxy were garbage collected, it would
- * tell the worker to stop answering both.
+ * The library has its own copy of Comlink. If this copy's last proxy were garbage collected, it
+ * would tell the worker to stop answering both.
  */
 const services = new Set<Remote<ReplicaService>>()
 Object.assign(window, { services })

@@ -1,5 +1,5 @@
-// Lists the options in docs/api-report: every optional parameter of a call, and every property of an
-// object that a call takes, at any depth.
+// Lists the options in docs/api-report: every optional parameter of a call, and every property of
+// an object that a call takes, at any depth.
 import { readdirSync, readFileSync } from 'node:fs'
 import { type ESTree, parseSync } from 'rolldown/utils'
 

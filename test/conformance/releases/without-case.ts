@@ -1,5 +1,5 @@
-// The options in the API report that have no case, and why. Each is listed by the type that declares
-// it, or by its call. There are no wildcards, so that every new option needs a decision.
+// The options in the API report that have no case, and why. Each is listed by the type that
+// declares it, or by its call. There are no wildcards, so that every new option needs a decision.
 
 interface Reason {
   readonly reason: string

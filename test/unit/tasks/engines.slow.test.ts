@@ -71,7 +71,9 @@ interface Played {
   readonly seconds: number
 }
 
-/** Asserts generous bounds on the runs and loads. The nightly run also reports on close estimates. */
+/**
+ * Asserts generous bounds on the runs and loads. The nightly run also reports on close estimates.
+ */
 function checkCosts(plan: Plan, { seen, bad, harmless, badRuns, seconds }: Played): void {
   const check = (what: string, actual: number, { estimate, bound }: { estimate: number; bound: number }): void => {
     expect(actual, what).toBeLessThanOrEqual(bound)

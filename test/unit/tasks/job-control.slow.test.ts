@@ -308,7 +308,9 @@ describe('a batch', () => {
     expect((await tabs.until(all(here.queue.tasks()))).map(({ id }) => id).sort()).toEqual(tasks.sort())
   })
 
-  /** Starts a job whose item 43 saves a checkpoint and reports progress immediately, and then hangs. */
+  /**
+   * Starts a job whose item 43 saves a checkpoint and reports progress immediately, and then hangs.
+   */
   async function withLongItem(place: 'page' | 'Web Worker') {
     const work = async (n: number, { progress, saveCheckpoint, signal }: TaskContext): Promise<null> => {
       if (n !== 43) return null

@@ -1,10 +1,13 @@
-// Compares today's rules for harmless errors with those of release 0.7, for which every error counts.
+// Compares today's rules for harmless errors with those of release 0.7, for which every error
+// counts.
 import { expect, test } from 'vitest'
 import { RELEASE_0_7, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { ExecutorTabs, numbers } from './executor-tabs.ts'
 
-/** A `large` photo fails once its engine has had 30 calls, and a `bad` one always, with one error. */
+/**
+ * A `large` photo fails once its engine has had 30 calls, and a `bad` one always, with one error.
+ */
 type Photo = 'small' | 'large' | 'bad'
 
 interface Setting {

@@ -7,7 +7,9 @@ import { becomes, growsBy, type Intended, intended, intendedIn } from './entries
 /** The step at which a hold's signal has aborted, and the cause. */
 type Loss = readonly [number, string]
 
-/** What `readJob` observes of a job that has all these results, and then perhaps one failed item. */
+/**
+ * What `readJob` observes of a job that has all these results, and then perhaps one failed item.
+ */
 function wholeJob(name: string, values: readonly string[], failure?: string): Observed {
   const outcomes = failure ? [...values, failure] : values
   const done = values.length

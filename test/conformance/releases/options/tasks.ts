@@ -288,7 +288,9 @@ const batched = scenesOf(mapInBatch)
 const wholeBatch = scenesOf((world, queue, work, options) => addAll(world, queue, work, {}, options))
 const ownChoice = scenesOf((world, queue, work, options) => addAll(world, queue, work, { waitForCopy: true }, options))
 
-/** Calls that create their tasks as `add` does run only the defaults and each option's first value. */
+/**
+ * Calls that create their tasks as `add` does run only the defaults and each option's first value.
+ */
 const withoutBoundaries = (cases: readonly Case[]): Case[] =>
   cases.flatMap((one) => (one.unlike ? [one.unlike, one] : []))
 

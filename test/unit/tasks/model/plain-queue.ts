@@ -144,7 +144,9 @@ export class PlainQueue {
     )
   }
 
-  /** Checks what a job reports. If it has open items, the reason must say whether the pause holds. */
+  /**
+   * Checks what a job reports. If it has open items, the reason must say whether the pause holds.
+   */
   reported(job: string, { paused, open, reason }: { paused?: true; open: number; reason: string }): void {
     const isPaused = this.pausedJobs.has(job)
     this.require(paused === (isPaused || undefined), 'pause', `${job} has paused: ${paused}`)
