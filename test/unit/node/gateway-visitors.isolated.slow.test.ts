@@ -101,12 +101,13 @@ async function sessionOf(keeper: Keeper): Promise<unknown> {
 }
 
 withReleases.each(RECENT_RELEASES)(
-  'a client dispatches for the standalone gateway and the proxy of %s',
+  "today's client runs a job with the standalone gateway and the proxy of %s",
   async (release) => {
     const port = await released(release, 'gateway', '--data', folder())
     const keeper = await visit(`ws://${at(await released(release, 'proxy', '--zookeeper', at(port)))}`)
     await runJob(keeper)
-    expect(await keeper.exists(LEADERS_DISPATCHER)).toBeNull()
+    // A standalone gateway dispatches since 0.8. For an older one, the client does.
+    expect((await keeper.exists(LEADERS_DISPATCHER)) === null).toBe(release === '0.7')
   },
 )
 
