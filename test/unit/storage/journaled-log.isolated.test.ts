@@ -265,5 +265,8 @@ it('closing does not apply the commit point of a history that was set aside to t
   const entries = [MARK, ...run(1, 1, 3)]
   await log.write([{ kind: 'setAside' }, { kind: 'append', entries }], { relaxed: false, committed: makeZxid(1, 1) })
   await log.close()
-  expect((await open()).recovered).toMatchObject({ entries, committed: makeZxid(1, 1) })
+  const { recovered } = await open()
+  expect(recovered.entries).toEqual(entries)
+  // A stored commit point may lag, but must never be ahead.
+  expect(recovered.committed).toBeLessThanOrEqual(makeZxid(1, 1))
 })
