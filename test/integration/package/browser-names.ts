@@ -15,7 +15,6 @@ const GUARDED: Readonly<Record<string, string>> = {
   'Symbol.asyncDispose': 'src/keeper/async-dispose.ts defines it',
   SuppressedError: 'the compiled `using` makes an Error of this name where it is missing',
   '.peerIdentity': 'simple-peer looks at its type first',
-  '.addStream': "simple-peer's own method; the bundle has no streams",
   'Uint8Array.fromBase64': 'devalue decodes by itself where it is missing',
   '.fromBase64': 'the same, in the question whether it is there',
   '.toBase64': 'devalue encodes by itself where it is missing',
