@@ -144,10 +144,12 @@ export class Compaction {
     const isQuiet = this.#bytes - this.#looked.bytes < GAIN_BYTES / 100
     const live = this.#liveBytes()
     const garbage = this.#snapshotBytes + this.#bytes - live
+    // A returning device may need the entries, but a snapshot that is smaller serves it as well.
+    const isReplaceable = isLocal || this.#bytes > live
     // The first look counts too, because the pages of a multi-page site may not live until the
     // second. An unused ensemble keeps its log, which proves that it may be dropped.
     const slowsStart =
-      isLocal &&
+      isReplaceable &&
       (isQuiet || !Number.isFinite(this.#looked.at)) &&
       this.#bytes + ENTRY_COST_BYTES * this.#entries > Math.max(live / 2, SHORT_LOG_BYTES) &&
       (this.#chunks > 0 || server.status().znodes > SYSTEM_NODES)

@@ -28,7 +28,7 @@ export interface ReplicaOptions
    * applied. For a large tree the interval is longer (see Compaction). Default: 20,000.
    */
   readonly snapshotEvery?: number
-  /** True if all members are in this browser, so that the log is kept short. Default: false. */
+  /** True if all members are in this browser, so that none needs old entries. Default: false. */
   readonly isLocal?: boolean
 }
 

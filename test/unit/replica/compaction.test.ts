@@ -87,11 +87,13 @@ const smallEntries = (length: number) =>
   Array.from({ length }, () => ({ zxid: 1 as Zxid, kind: 'txn', bytes: new Uint8Array(100) }) as const)
 
 test.each([
-  ['replaces a long log within one browser', { isLocal: true }, 1],
-  ['keeps the log that another device may need', { isLocal: false }, 0],
-  ['keeps the log that proves an ensemble unused', { isLocal: true, znodes: 4 }, 0],
-])('a page that lives for only one turn %s', (_, options, saved) => {
-  const { compaction, seen } = stage(1000, undefined, options)
+  ['replaces a long log within one browser', 100_000, { isLocal: true }, 1],
+  ['keeps the log that another device may need, if the tree is larger', 100_000, { isLocal: false }, 0],
+  ['replaces the log of several devices, if the tree is smaller', 1000, { isLocal: false }, 1],
+  ['keeps the log that proves an ensemble unused', 1000, { isLocal: true, znodes: 4 }, 0],
+  ['keeps the log that proves an ensemble of several devices unused', 1000, { isLocal: false, znodes: 4 }, 0],
+])('a page that lives for only one turn %s', (_, dataBytes, options, saved) => {
+  const { compaction, seen } = stage(dataBytes, undefined, options)
   compaction.delivered(smallEntries(300))
   compaction.turnEnded(0)
   expect(seen.saved).toBe(saved)
