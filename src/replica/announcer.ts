@@ -1,13 +1,18 @@
 import type { ReplicaId } from '../base/ids.ts'
-import { configOf } from '../zab/history.ts'
+import { runsOnServer } from '../zab/handover.ts'
+import { configOf, configZxid } from '../zab/history.ts'
 import { heirElsewhere, presentConfig } from '../zab/leaving.ts'
 import { type Config, votersOf } from '../zab/membership.ts'
 import { wantedBy } from '../zab/parent.ts'
 import type { Peer } from '../zab/peer.ts'
 import { hasRoom } from '../zab/relay.ts'
+import { votesAtServer } from '../zab/witness.ts'
 import type { ReplicaListener, StateChange } from './api.ts'
 
-type State = Pick<StateChange, 'role' | 'leader' | 'parent' | 'wantedBy' | 'relays' | 'serving' | 'heirElsewhere'>
+type State = Pick<
+  StateChange,
+  'role' | 'leader' | 'parent' | 'wantedBy' | 'relays' | 'serving' | 'heirElsewhere' | 'serverVotes'
+>
 
 /**
  * Returns the replica's place in the replication tree. `parent` is the replica that it follows: the
@@ -23,6 +28,13 @@ const NONE: { readonly parent: ReplicaId | null; readonly wantedBy: ReplicaId | 
   parent: null,
   wantedBy: null,
   relays: false,
+}
+
+/** Computes `StateChange.serverVotes`. `config` is the newest configuration in the log. */
+function hasVotingServer(peer: Peer, config: Config | null): boolean {
+  if (config === null) return false
+  if (votesAtServer(config)) return configZxid(peer.history) <= peer.committed
+  return (config.oldVoters ?? config.voters).some((id) => runsOnServer(peer, id))
 }
 
 /**
@@ -57,6 +69,7 @@ export class Announcer {
     // replica, or null. It is reported in advance, so that the page knows what to do when it is
     // closed.
     const heir = heirElsewhere(peer)
+    const serverVotes = hasVotingServer(peer, config)
     if (
       announced !== null &&
       announced.state.role === role &&
@@ -66,6 +79,7 @@ export class Announcer {
       announced.state.relays === above.relays &&
       announced.state.serving === serving &&
       announced.state.heirElsewhere === heir &&
+      announced.state.serverVotes === serverVotes &&
       announced.accepted === accepted &&
       announced.current === current &&
       announced.config === config &&
@@ -80,7 +94,7 @@ export class Announcer {
     // voters is needed too.
     const present = presentConfig(peer)
     this.#announced = {
-      state: { role, leader, ...above, serving, heirElsewhere: heir },
+      state: { role, leader, ...above, serving, heirElsewhere: heir, serverVotes },
       accepted,
       current,
       config,

@@ -54,8 +54,8 @@ export interface VoterCandidate {
   /** True if it is the leader, or currently follows the leader and was heard from recently. */
   readonly present: boolean
   /**
-   * True if it is eligible for a vote: it has followed for `timing.steady`, and no rule in
-   * `membersOf` excludes it.
+   * True if it is eligible for a vote: it is the witness or has followed for `timing.steady`, and no
+   * rule in `membersOf` excludes it.
    */
   readonly steady: boolean
   /**
@@ -195,8 +195,8 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
           !leaves &&
           learner !== undefined &&
           learner.stage === 'active' &&
-          peer.now - learner.activeAt >= timing.steady &&
-          !(witness && excludesWitness)),
+          // The witness runs in the leader's worker, so waiting would reveal nothing about its link.
+          (witness ? !excludesWitness : peer.now - learner.activeAt >= timing.steady)),
       evictable: adopted || leaves || (!self && away) || (witness && excludesWitness),
       shortLived: peer.links.get(id)?.about.phone === true || isHiddenForLong(peer, id),
       witness,

@@ -97,6 +97,27 @@ test('whichever device falls silent, the other one resumes writing within second
   expect(waits.sort((a, b) => a - b)[2]).toBeLessThan(5000)
 })
 
+test('a link works although its creator is stopped as soon as `invitation` has resolved', async () => {
+  await Promise.all(browsers.map((browser) => browser.start()))
+  const [ann, bob] = [await browsers[0].open(), await browsers[1].open()]
+  await openKeeper(ann, 'board', 10_000, shared())
+  const invitation = await ann.page.evaluate(async () => {
+    await window.keeper.create('/notes')
+    return window.keeper.invitation()
+  })
+  process.kill(ann.pid, 'SIGSTOP')
+  try {
+    const written = await bob.page.evaluate(async (text) => {
+      const keeper = await window.tabkeeper.Keeper.join(text, { signal: AbortSignal.timeout(30_000) })
+      await keeper.create('/notes/first')
+      return (await keeper.getChildren('/notes')).children
+    }, invitation)
+    expect(written).toEqual(['first'])
+  } finally {
+    process.kill(ann.pid, 'SIGCONT')
+  }
+})
+
 test('two people who are never online together take turns, and each has all that the other one saved', {
   tag: '@slow',
 }, async () => {

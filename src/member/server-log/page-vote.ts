@@ -35,6 +35,10 @@ const WAITS_FOR_VOTE = {
 
 /** The delay before a download is first reported, and between reports, in milliseconds. */
 const PROGRESS_EVERY_MS = 2000
+/** The longest wait for the vote to move to a signaling server, in milliseconds. */
+const MOVES_WITHIN_MS = 4000
+/** The interval at which that wait checks its conditions, in milliseconds. */
+const MOVE_CHECK_MS = 25
 
 interface Wait {
   readonly code: 'NoQuorum' | 'Starting'
@@ -59,7 +63,7 @@ const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1)
  */
 export class PageVote {
   /** `keepers` has the URLs of the connected servers that store logs. */
-  readonly #servers: Pick<SignalServers, 'status' | 'keepers'>
+  readonly #servers: Pick<SignalServers, 'status' | 'keepers' | 'greeting'>
   readonly #ensemble: EnsembleId
   readonly #notice: (notice: Notice) => void
   /**
@@ -85,10 +89,12 @@ export class PageVote {
   readonly #told = new Set<string>()
   /** When the download started or was last reported. Null if none is running. */
   #progressAt: number | null = null
+  /** True if `moved` has timed out, for example because the server's store is nearly full. */
+  #hasWaitedInVain = false
 
   /** `browser` is the browser's random id. `notice` emits a notice to the application. */
   constructor(
-    servers: Pick<SignalServers, 'status' | 'keepers'>,
+    servers: Pick<SignalServers, 'status' | 'keepers' | 'greeting'>,
     { ensemble, browser }: Pick<Started, 'ensemble' | 'browser'>,
     { keepVote }: { readonly keepVote?: boolean },
     { runWitness, nextWrite, witnessHeard, endWitness }: VotingReplica,
@@ -150,6 +156,25 @@ export class PageVote {
     const wait = this.#wait ?? general
     this.#told.add(wait.message)
     return wait
+  }
+
+  /**
+   * Waits until `isDone`, which reports that a server votes, so that a newcomer does not need this
+   * page. It does not wait if the vote cannot move now. The wait is bounded, and after one timeout
+   * later calls resolve immediately.
+   */
+  async moved(isDone: () => boolean): Promise<void> {
+    const deadline = performance.now() + MOVES_WITHIN_MS
+    while (!isDone() && this.#canMove) {
+      if (performance.now() >= deadline) this.#hasWaitedInVain = true
+      else await new Promise((resolve) => setTimeout(resolve, MOVE_CHECK_MS))
+    }
+  }
+
+  get #canMove(): boolean {
+    const { keepers, greeting } = this.#servers
+    const hasServer = keepers.length > 0 || greeting
+    return hasServer && this.vote.mayMove() && this.#refused === null && !this.#hasWaitedInVain
   }
 
   /** Maps the id of each witness among `voters` to the signaling server's display name. */

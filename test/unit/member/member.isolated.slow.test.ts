@@ -69,6 +69,7 @@ test('a member uses its first link for introductions, and passes on which member
       parent: null,
       wantedBy: null,
       heirElsewhere: null,
+      serverVotes: false,
       serving: false,
       epoch: { accepted: 0, current: 0 },
       electorate: voters,

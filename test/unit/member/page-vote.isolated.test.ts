@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { witnessId } from '../../../src/base/witness-id.ts'
 import { PageVote } from '../../../src/member/server-log/page-vote.ts'
@@ -22,7 +22,7 @@ afterEach(() => vi.unstubAllGlobals())
 
 const voteOf = (of: EnsembleId, keepers: readonly string[], keepVote = false): PageVote =>
   new PageVote(
-    { keepers, status: [{ url, open: false, connecting: false, refused: null }] },
+    { keepers, greeting: false, status: [{ url, open: false, connecting: false, refused: null }] },
     { ensemble: of, browser: 'b' },
     { keepVote },
     {} as VotingReplica,
@@ -110,4 +110,26 @@ test('a page is notified once when its server stops storing writes, with the rea
     expect.stringMatching(/stores new data again/),
     expect.stringMatching(/cannot write to its disk/),
   ])
+})
+
+test('the wait for the vote ends when a server votes, is skipped if it cannot move, and times out once', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const invited = 'd'.repeat(32) as EnsembleId
+  /** Returns the milliseconds for which `moved` waits, if a server votes after `votesAfter`. */
+  const waitOf = async (pageVote: PageVote, votesAfter = Number.POSITIVE_INFINITY): Promise<number> => {
+    pageVote.vote.expectOthers()
+    const began = performance.now()
+    const waited = pageVote.moved(() => performance.now() - began >= votesAfter).then(() => performance.now() - began)
+    await vi.runAllTimersAsync()
+    return waited
+  }
+  expect(await waitOf(voteOf(invited, [url]), 700)).toBe(700)
+  expect(await waitOf(voteOf(invited, []))).toBe(0)
+  expect(await waitOf(voteOf(invited, [url], true))).toBe(0)
+  const full = voteOf(invited, [url])
+  full.vote.refused('full')
+  expect(await waitOf(full)).toBe(0)
+  const silent = voteOf(invited, [url])
+  expect([await waitOf(silent), await waitOf(silent)]).toEqual([4000, 0])
 })
