@@ -278,6 +278,12 @@ export class Dialing {
     return this.#link(peer, attempt)?.isExtra === true
   }
 
+  /** True if any signal of the member has arrived since this attempt began. */
+  wasHeardDuring(peer: ReplicaId, attempt: number): boolean {
+    const since = this.#link(peer, attempt)?.since ?? Number.POSITIVE_INFINITY
+    return (this.#peers.get(peer)?.heardAt ?? since) > since
+  }
+
   /** Records that the link of this attempt is open, and closes what it replaces. */
   opened(from: ReplicaId, attempt: number, now: number): MeshOrder[] {
     const peer = this.#peers.get(from)
@@ -447,11 +453,6 @@ export class Dialing {
     return [...this.#peers]
       .filter(([id, peer]) => !isLinked(peer) && (peer.links.length > 0 || needed.has(id)))
       .map(([id]) => id)
-  }
-
-  /** True if a link to this member is needed. */
-  needs(peer: ReplicaId, now: number): boolean {
-    return this.#needed(now).has(peer)
   }
 
   #needed(now: number): ReadonlySet<ReplicaId> {

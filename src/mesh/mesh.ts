@@ -12,6 +12,7 @@ import {
   type MemberLink,
   type OpenMemberConnection,
   STEPS_MAX,
+  UNANSWERED,
 } from './connection.ts'
 import { Dialing, LATE, type MeshOrder } from './dialing.ts'
 import { Fingerprints } from './fingerprints.ts'
@@ -395,12 +396,12 @@ export class Mesh {
     const initiator = dial.kind === 'dial'
     const ended = (reason: string, again = false) => {
       if (!this.#dialing.current(peer, attempt)) return
-      const now = this.#options.now()
-      const wasNeeded = link.opened
-        ? reason === FAILED && this.#dialing.needs(peer, now)
-        : !this.#dialing.isExtra(peer, attempt)
-      this.#dialing.closed(peer, attempt, false, now)
-      if (wasNeeded && !again) this.#reportFailure(dial, reason)
+      // A link that breaks is no news, because the other device may just have gone to sleep. If
+      // that device is awake but unreachable, the next attempt reports it.
+      const seemsAsleep = link.opened || (reason === UNANSWERED && !this.#dialing.wasHeardDuring(peer, attempt))
+      const isNews = !again && !seemsAsleep && !this.#dialing.isExtra(peer, attempt)
+      this.#dialing.closed(peer, attempt, false, this.#options.now())
+      if (isNews) this.#reportFailure(dial, reason)
       this.#closeConnection(peer, attempt)
     }
     // The handshake's proof of the secret covers the certificate fingerprints of both ends, so that
@@ -431,7 +432,7 @@ export class Mesh {
     link.connection = openConnection(initiator, servers, events, dial)
   }
 
-  /** Emits the notice for a needed link that has broken, or an only attempt that has failed. */
+  /** Emits the notice for an attempt that has failed. */
   #reportFailure({ peer, attempt }: Dial, reason: string): void {
     // The other side closes a connection on purpose, or after a refused handshake, whose reason the
     // replica reports.

@@ -11,6 +11,7 @@ import {
   type OpenConnection,
   type OpenMemberConnection,
   refuse,
+  UNANSWERED,
 } from '../../mesh/connection.ts'
 import type { WorkerEnds } from '../../mesh/transfer-channels.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
@@ -164,8 +165,7 @@ export class MemberConnections {
       // If the offer was lost too, the mesh dials again, which gives WebRTC its chance.
       if (this.#rivalOf(attempt)?.isAnswered !== false) relay.ticked()
       relay.flush()
-      if (age >= TRY_WITHIN + RELAY_ROUND_TRIPS * this.#servers.roundTrip)
-        attempt.abort('it gave no answer through the signaling server')
+      if (age >= TRY_WITHIN + RELAY_ROUND_TRIPS * this.#servers.roundTrip) attempt.abort(UNANSWERED)
     }
     if (!isOpen(attempt) || this.#webRtc === null) return false
     const race = this.#races.get(attempt.peer)

@@ -4,6 +4,7 @@ import { MemberConnections } from '../../../src/member/links/member-connections.
 import { type ConnectionEvents, FAILED, type OpenConnection } from '../../../src/mesh/connection.ts'
 import { Dialing } from '../../../src/mesh/dialing.ts'
 import { Mesh } from '../../../src/mesh/mesh.ts'
+import type { ServerSocket } from '../../../src/signaling/server-connection.ts'
 import type { Signal } from '../../../src/signaling/signal.ts'
 
 const ensemble = 'a'.repeat(32) as EnsembleId
@@ -17,7 +18,7 @@ afterEach(() => {
 })
 
 /** A member that has dialed another. The test plays WebRTC, the other member and the worker. */
-async function dialer() {
+async function dialer({ hasWebRtc = true } = {}) {
   let now = 0
   let hear = (_: Signal): void => undefined
   const seen = { checks: 0, notices: [] as string[] }
@@ -29,8 +30,18 @@ async function dialer() {
     events.onsignal({ type: 'offer', sdp: SDP })
     return { signal: () => undefined, close: () => undefined }
   }
-  const servers = { links: true, linkSockets: () => [], roundTrip: 0, check: () => void seen.checks++ }
-  const connections = new MemberConnections({ servers, now: () => now, report: expect.unreachable }, webRtc)
+  // Without WebRTC the relay is the only route, so its server must be there. It pairs nobody.
+  const socket = { readyState: 1, send: () => undefined, close: () => undefined } as unknown as ServerSocket
+  const servers = {
+    links: true,
+    linkSockets: () => (hasWebRtc ? [] : [socket]),
+    roundTrip: 0,
+    check: () => void seen.checks++,
+  }
+  const connections = new MemberConnections(
+    { servers, now: () => now, report: expect.unreachable },
+    hasWebRtc ? webRtc : null,
+  )
   const ignore = async (): Promise<void> => undefined
   const mesh = new Mesh(
     {
@@ -66,10 +77,14 @@ async function dialer() {
   await mesh.join()
   hear({ ...head, kind: 'announce' })
   return {
-    ...{ mesh, at, seen },
+    mesh,
+    at,
+    seen,
+    servers,
     running: () => made.flatMap(({ isClosed, events }, i) => (isClosed ? [] : `${i} ${events ? 'WebRTC' : 'relay'}`)),
     answer: (i: number, flags: { readonly parallel?: true } = { parallel: true }) =>
       hear({ ...head, kind: 'signal', to: self, attempt: at(i).attempt, data: { type: 'answer', sdp: SDP, ...flags } }),
+    announce: () => hear({ ...head, kind: 'announce' }),
     call: () => hear({ ...head, kind: 'here', to: self, call: true }),
     open: (i: number) => {
       connections.opened(peer, at(i).attempt)
@@ -199,4 +214,39 @@ test('the side that is dialed accepts a fallback once, and not after its attempt
   expect([step(12, false), dialing.current(self, 9)]).toEqual([['close', 'accept'], true])
   expect(dialing.opened(self, 12, 5000)).toMatchObject([{ kind: 'close', attempt: 9 }])
   expect(step(11, true)).toEqual([])
+})
+
+test('a member that falls asleep causes no notice', async () => {
+  const { at, seen, answer, open, probed, pass, running } = await dialer()
+  answer(0)
+  open(0)
+  probed(0, null)
+  pass(15_000)
+  at(0).events?.onclose(FAILED)
+  pass(120_000)
+  expect({ notices: seen.notices, running: running() }).toEqual({ notices: [], running: [] })
+})
+
+test('a link that has lost its path is reported once the member answers but cannot be reached', async () => {
+  const { at, seen, answer, open, pass, servers } = await dialer()
+  servers.links = false
+  answer(0)
+  open(0)
+  at(0).events?.onclose(FAILED)
+  pass(1000)
+  expect(seen.notices).toEqual([])
+  answer(1)
+  at(1).events?.onclose(FAILED)
+  expect(seen.notices).toEqual(['NoPath'])
+})
+
+test('without WebRTC, an unanswered relay is reported only if the member has sent other signals', async () => {
+  const asleep = await dialer({ hasWebRtc: false })
+  asleep.pass(120_000)
+  expect(asleep.seen.notices).toEqual([])
+  const awake = await dialer({ hasWebRtc: false })
+  awake.pass(1000)
+  awake.announce()
+  awake.pass(10_000)
+  expect(awake.seen.notices).toEqual(['LinkFailed'])
 })
