@@ -6,7 +6,7 @@ import { top } from './contents.ts'
 import { assignTopics, splitKeeperPage, TOPICS } from './topics.ts'
 
 /** The entry points of the package, by the names of their declaration files. */
-const ENTRIES = ['index', 'react', 'inspector', 'testing', 'inline-worker', 'node', 'cloudflare']
+const ENTRIES = ['index', 'react', 'stores', 'inspector', 'testing', 'inline-worker', 'node', 'cloudflare']
 const importOf = (entry: string): string => (entry === 'index' ? 'tabkeeper' : `tabkeeper/${entry}`)
 
 /**

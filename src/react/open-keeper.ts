@@ -1,7 +1,7 @@
 // Manages the lifetime of a keeper, this page's connection to the ensemble, for React. A *notice*
 // is an event that explains why the keeper waits, or what was refused or repaired.
 import type { ClientState, Keeper, KeeperEvents } from '../index.ts'
-import { Source, SourceMap, type Standing } from './source.ts'
+import { Source, SourceMap, type Standing } from '../stores/source.ts'
 
 type Notice = KeeperEvents['notice']
 

@@ -1,8 +1,8 @@
 import type { Batch, BatchProgress } from '../index.ts'
-import { Changes, QUEUES } from './changes.ts'
-import { keepEqual } from './keep-equal.ts'
+import { Changes, QUEUES } from '../stores/changes.ts'
+import { keepEqual } from '../stores/keep-equal.ts'
+import { asError, type Standing } from '../stores/source.ts'
 import { idOf } from './option-key.ts'
-import { asError, type Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
 /** The result of {@link useBatch}. */

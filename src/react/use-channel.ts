@@ -6,8 +6,8 @@
 // keeper, this page's connection to the ensemble.
 import { useCallback, useEffect, useMemo, useRef } from 'react'
 import type { Channel, ChannelMessage, OtherPage, PostOptions } from '../index.ts'
+import { asError, Source, type Standing } from '../stores/source.ts'
 import { keeperOf, type Scope } from './open-keeper.ts'
-import { asError, Source, type Standing } from './source.ts'
 import { useOwnSources, useScope, useSource } from './use-source.ts'
 
 interface ChannelState extends Standing {

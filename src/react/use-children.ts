@@ -1,6 +1,6 @@
-import { keepEqual } from './keep-equal.ts'
-import { followNode, hasCode } from './reading.ts'
-import type { Standing } from './source.ts'
+import { keepEqual } from '../stores/keep-equal.ts'
+import { followNode, hasCode } from '../stores/reading.ts'
+import type { Standing } from '../stores/source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
 /** The result of {@link useChildren}. */

@@ -1,140 +1,10 @@
-import type { AnyTasks, Job, JobProgress, Keeper, TaskMap, TaskQueue } from '../index.ts'
-import { Changes, QUEUES } from './changes.ts'
-import { keepEqual } from './keep-equal.ts'
-import { nameOf } from './queue.ts'
-import { acrossSessions } from './reading.ts'
-import { asError, type Standing } from './source.ts'
+import type { AnyTasks, TaskMap, TaskQueue } from '../index.ts'
+import { followJob, type JobStatus, type JobStoreOptions, NO_JOB } from '../stores/job.ts'
+import { nameOf } from '../stores/queue.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
-/** A job has a znode here while a page adds its inputs. */
-const WRITERS = '/tk/job-writers'
-/** A file's znode below this one lists the browsers that store it. */
-const FILES = '/tk/files'
-
-/** The result of {@link useJob}. */
-export interface JobStatus<Out> extends Standing {
-  /** The number of items in each state. Null until it is loaded, or if there is no such job. */
-  readonly progress: JobProgress | null
-  /** The results so far, each at the index of its input. */
-  readonly results: readonly (Out | undefined)[]
-  /** Why the job waits, as in `job.report()`. Null unless it has made no progress for two seconds. */
-  readonly reason: string | null
-}
-
 /** The options of {@link useJob}. */
-export interface UseJobOptions {
-  /**
-   * With false, the hook downloads no results, as for a progress bar. `results` then stays empty,
-   * and failures show only in `progress`.
-   *
-   * @defaultValue true
-   */
-  readonly results?: boolean
-}
-
-const UNKNOWN: JobStatus<never> = Object.freeze({
-  progress: null,
-  results: [],
-  reason: null,
-  isPending: true,
-  error: null,
-})
-
-/** Results that arrive within this many milliseconds share one render. */
-const SHOW_EVERY = 50
-/** A report reads all tasks of the job, so the hook asks only while the job stalls. */
-const STALL_MS = 2000
-/** The least time between two counts of a job's copies, in milliseconds. */
-const COPIES_PAUSE = 1000
-
-/** Shows one job. A later job with the same id gets a view of its own. */
-class JobView<Out> {
-  readonly #show: (change: Partial<JobStatus<Out>>) => void
-  readonly #signal: AbortSignal
-  #progress: JobProgress | null = null
-  #results: Out[] = []
-  #hasAll = false
-  /** How many results are on screen. While they are read again, no shorter list replaces them. */
-  shown: number
-
-  constructor(show: (change: Partial<JobStatus<Out>>) => void, signal: AbortSignal, shown: number) {
-    this.shown = shown
-    this.#show = show
-    this.#signal = signal
-  }
-
-  /** Resolves when the job has ended. */
-  async followProgress(queue: TaskQueue<AnyTasks>, job: Job<Out>): Promise<void> {
-    let timer: ReturnType<typeof setTimeout> | undefined
-    let stall: AbortController | undefined
-    const explain = async (): Promise<void> => {
-      stall = new AbortController()
-      const { signal } = stall
-      for await (const reason of queue.watchJobReason(job.id, { signal })) if (!signal.aborted) this.#show({ reason })
-    }
-    const stopExplaining = (): void => {
-      clearTimeout(timer)
-      stall?.abort()
-    }
-    try {
-      for await (const progress of job.events({ signal: this.#signal })) {
-        stopExplaining()
-        this.#progress = keepEqual(this.#progress, progress)
-        this.#show({ progress: this.#progress, reason: null, isPending: false })
-        if (progress.open > 0 || progress.inputs === 'adding') this.#show({ error: null })
-        // Unless `explain` was aborted, this loop gets the same error.
-        timer = setTimeout(() => explain().catch(() => undefined), STALL_MS)
-      }
-    } finally {
-      stopExplaining()
-    }
-  }
-
-  /**
-   * Follows `onlyHere` of an ended job, which falls as its files are copied, until `stop` aborts.
-   */
-  async followCopies(keeper: Keeper, job: Job<Out>, stop: AbortSignal): Promise<void> {
-    if (!this.#progress?.onlyHere) return
-    const copied = new AbortController()
-    const changes = new Changes(keeper, [FILES], () => true, AbortSignal.any([stop, copied.signal]))
-    while (this.#progress?.onlyHere && !stop.aborted) {
-      await new Promise((resolve) => setTimeout(resolve, COPIES_PAUSE))
-      if (!stop.aborted) await changes.next()
-      // The hook notices by itself that a job was deleted.
-      const progress = stop.aborted ? null : await job.progress().catch(() => this.#progress)
-      if (stop.aborted) return
-      this.#progress = keepEqual(this.#progress, progress)
-      this.#show({ progress: this.#progress })
-    }
-    copied.abort()
-  }
-
-  /** Settles when the job has ended. Results of an earlier call keep their identity. */
-  async followResults(job: Job<Out>): Promise<void> {
-    if (this.#hasAll && (await job.progress()).collected === 0) return
-    const found: Out[] = []
-    let count = 0
-    let timer: ReturnType<typeof setTimeout> | undefined
-    const flush = (): void => {
-      clearTimeout(timer)
-      timer = undefined
-      this.shown = count
-      this.#show({ results: [...this.#results] })
-    }
-    try {
-      for await (const { index, value } of job.results({ signal: this.#signal })) {
-        this.#results[index] ??= value
-        found[index] = this.#results[index]
-        count += 1
-        if (count >= Math.min(this.shown, this.#progress?.done ?? this.shown)) timer ??= setTimeout(flush, SHOW_EVERY)
-      }
-      this.#hasAll = true
-    } finally {
-      this.#results = found
-      flush()
-    }
-  }
-}
+export interface UseJobOptions extends JobStoreOptions {}
 
 /**
  * Returns the progress and the results of a job, whichever page starts it. The hook follows the id
@@ -159,43 +29,7 @@ export function useJob<Out>(
   options: UseJobOptions = {},
 ): JobStatus<Out> {
   const { results = true } = options
-  const unknown: JobStatus<Out> = UNKNOWN
   const queue = nameOf(given) ?? ''
   const wanted = given === null ? null : id
-  return useFollowed(sharedSources, ['job', queue, results], wanted, unknown, async (keeper, known, show, signal) => {
-    const jobs = keeper.queue(queue)
-    const find = () => acrossSessions(keeper, signal, () => jobs.job<Out>(known))
-    const stored = await jobs.storedJobId(known)
-    let deletions = 0
-    const concerns = (path: string, type: string): boolean => {
-      const name = path.slice(path.lastIndexOf('/') + 1)
-      if (type === 'NodeDeleted' && name === stored) deletions += 1
-      return name === stored || name.startsWith(`${stored}:`) || name === `${queue}~${stored}`
-    }
-    const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)
-    let shown = 0
-    while (!signal.aborted) {
-      const view = new JobView(show, signal, shown)
-      // After a deletion or a gap, the id may name another job.
-      const generation = deletions + changes.gaps
-      const isSameJob = (): boolean => generation === deletions + changes.gaps
-      while (!signal.aborted && isSameJob()) {
-        const job = await find()
-        // The hook waits for both, so that it shows the final progress before an error.
-        const ends =
-          job && (await Promise.allSettled([view.followProgress(jobs, job), results && view.followResults(job)]))
-        const failure = ends?.find((end) => end.status === 'rejected')
-        if (job === null || (failure && (await find()) === null)) show({ ...unknown, isPending: false })
-        else if (isSameJob()) show({ isPending: false, error: failure ? asError(failure.reason) : null })
-        const changed = new AbortController()
-        // If its watch fails, so does the one below.
-        if (job !== null)
-          view.followCopies(keeper, job, AbortSignal.any([signal, changed.signal])).catch(() => undefined)
-        await changes.next().finally(() => changed.abort())
-      }
-      if (deletions > 0) show({ results: unknown.results })
-      shown = deletions > 0 ? 0 : view.shown
-      deletions = 0
-    }
-  })
+  return useFollowed(sharedSources, ['job', queue, results], wanted, NO_JOB, followJob<Out>(queue, results))
 }

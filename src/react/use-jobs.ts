@@ -1,16 +1,7 @@
-import type { AnyTasks, ListedJob, TaskMap, TaskQueue } from '../index.ts'
-import { nameOf } from './queue.ts'
-import { acrossSessions } from './reading.ts'
-import type { Standing } from './source.ts'
+import type { AnyTasks, TaskMap, TaskQueue } from '../index.ts'
+import { followJobs, type Jobs, NO_JOBS } from '../stores/jobs.ts'
+import { nameOf } from '../stores/queue.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
-
-/** The result of {@link useJobs}. */
-export interface Jobs<Meta = unknown, Out = unknown> extends Standing {
-  /** The queue's jobs with their progress, the oldest first. */
-  readonly jobs: readonly ListedJob<Meta, Out>[]
-}
-
-const NONE: Jobs<never, never> = Object.freeze({ jobs: Object.freeze([]), isPending: true, error: null })
 
 /**
  * Returns all jobs of a queue with their progress, whichever pages have started them, as
@@ -30,9 +21,5 @@ export function useJobs<Meta = unknown, Out = unknown>(
   queue: string | Pick<TaskQueue<AnyTasks>, 'name' | 'tasks'> | null,
 ): Jobs<Meta, Out>
 export function useJobs<Meta, Out>(queue: string | { readonly name: string } | null): Jobs<Meta, Out> {
-  return useFollowed<Jobs<Meta, Out>>(sharedSources, ['jobs'], nameOf(queue), NONE, (keeper, name, show, signal) =>
-    acrossSessions(keeper, signal, async () => {
-      for await (const jobs of keeper.queue(name).watchJobs<Meta, Out>({ signal })) show({ jobs, isPending: false })
-    }),
-  )
+  return useFollowed(sharedSources, ['jobs'], nameOf(queue), NO_JOBS, followJobs<Meta, Out>())
 }

@@ -2,8 +2,8 @@
 // and aborts it when no component needs it. The callback publishes new state with `show`. With
 // `useOwnSources`, each component runs its own callback.
 import type { AcquireOptions, Hold, Leadership, LeadOptions } from '../index.ts'
-import { acrossSessions } from './reading.ts'
-import type { Standing } from './source.ts'
+import { acrossSessions } from '../stores/reading.ts'
+import type { Standing } from '../stores/source.ts'
 import { useFollowed, useOwnSources } from './use-source.ts'
 
 /** The result of {@link useLock}. */

@@ -3,11 +3,11 @@
 // React context, which leads to the keeper, this page's connection to the ensemble.
 import { useEffect } from 'react'
 import type { Group, Membership } from '../index.ts'
-import { checkFormat, encode, type Format, type FormatOptions } from './format.ts'
-import { isSameBytes } from './keep-equal.ts'
+import { checkFormat, encode, type Format, type FormatOptions } from '../stores/format.ts'
+import { isSameBytes } from '../stores/keep-equal.ts'
+import { acrossSessions, hasCode } from '../stores/reading.ts'
+import { asError, Source, type Standing } from '../stores/source.ts'
 import { keeperOf, type Scope } from './open-keeper.ts'
-import { acrossSessions, hasCode } from './reading.ts'
-import { asError, Source, type Standing } from './source.ts'
 import { useOwnSources, useScope, useSource } from './use-source.ts'
 
 /** The result of {@link useMembership}. */

@@ -3,9 +3,8 @@
 // while it has users. A scope is the React context through which a KeeperProvider tells its hooks
 // which keeper (connection to the ensemble) to use.
 import { createContext, useCallback, useContext, useState, useSyncExternalStore } from 'react'
-import type { Keeper } from '../index.ts'
+import { type Follower, type Source, SourceMap, type Standing, sourceOf } from '../stores/source.ts'
 import { keeperOf, type Scope } from './open-keeper.ts'
-import { type Source, SourceMap, type Standing, sourceOf } from './source.ts'
 
 export const ScopeContext = createContext<Scope | null>(null)
 
@@ -85,7 +84,7 @@ export function useFollowed<S extends Standing>(
   kind: readonly unknown[],
   name: string | null,
   initial: S,
-  follow: (keeper: Keeper, name: string, show: (change: Partial<S>) => void, signal: AbortSignal) => Promise<void>,
+  follow: Follower<S>,
 ): S {
   const scope = useScope()
   const key = name === null ? null : JSON.stringify([...kind, scope.key, name])

@@ -1,8 +1,8 @@
 import type { AnyTasks, TaskMap, TaskQueue, TaskReport } from '../index.ts'
-import { keepEqual } from './keep-equal.ts'
-import { nameOf } from './queue.ts'
-import { hasCode } from './reading.ts'
-import { asError, type Standing } from './source.ts'
+import { keepEqual } from '../stores/keep-equal.ts'
+import { nameOf } from '../stores/queue.ts'
+import { hasCode } from '../stores/reading.ts'
+import { asError, type Standing } from '../stores/source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
 /** The result of {@link useTask}. */

@@ -1,23 +1,8 @@
-import type { AnyTasks, TaskMap, TaskQuery, TaskQueue, TaskReport } from '../index.ts'
-import { keepEqual } from './keep-equal.ts'
+import type { AnyTasks, TaskMap, TaskQuery, TaskQueue } from '../index.ts'
+import { nameOf } from '../stores/queue.ts'
+import { followTasks, NO_TASKS, TASKS_LIMIT, type Tasks } from '../stores/tasks.ts'
 import { optionKey } from './option-key.ts'
-import { nameOf } from './queue.ts'
-import { acrossSessions } from './reading.ts'
-import type { Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
-
-/** The result of {@link useTasks}. */
-export interface Tasks extends Standing {
-  /** The matching tasks, sorted by id unless the query has another `order`. */
-  readonly tasks: readonly TaskReport[]
-}
-
-const NONE: Tasks = Object.freeze({ tasks: Object.freeze([]), isPending: true, error: null })
-
-/**
- * The default `limit`. A queue may have very many tasks, and a change rereads each listed one.
- */
-const LIMIT = 100
 
 /**
  * Returns the tasks of a queue, whichever pages have added them or run them. Each has its state
@@ -30,18 +15,7 @@ export function useTasks<M extends TaskMap<M> = AnyTasks>(
   queue: string | TaskQueue<M> | null,
   query: Omit<TaskQuery, 'signal'> = {},
 ): Tasks {
-  const { limit = LIMIT } = query
+  const { limit = TASKS_LIMIT } = query
   const kind = ['tasks', optionKey({ ...query, limit: String(limit) })]
-  return useFollowed(sharedSources, kind, nameOf(queue), NONE, async (keeper, name, show, signal) => {
-    let shown = NONE.tasks
-    await acrossSessions(keeper, signal, async () => {
-      for await (const tasks of keeper.queue(name).watchTasks({ ...query, limit, signal })) {
-        // An unchanged report keeps its identity, also when its position in the list changes.
-        const before = new Map(shown.map((task) => [task.id, task]))
-        const next = tasks.map((task) => keepEqual(before.get(task.id), task))
-        if (next.length !== shown.length || next.some((task, at) => task !== shown[at])) shown = next
-        show({ tasks: shown, isPending: false })
-      }
-    })
-  })
+  return useFollowed(sharedSources, kind, nameOf(queue), NO_TASKS, followTasks(query))
 }

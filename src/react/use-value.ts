@@ -1,7 +1,7 @@
 import { useCallback, useMemo } from 'react'
-import { checkFormat, type FormatOptions } from './format.ts'
-import { NO_VALUE, SharedValue } from './shared-value.ts'
-import type { Standing } from './source.ts'
+import { checkFormat, type FormatOptions } from '../stores/format.ts'
+import { NO_VALUE, SharedValue, type ValueStatus } from '../stores/shared-value.ts'
+import { keeperOf } from './open-keeper.ts'
 import { sharedSources, useScope, useSource } from './use-source.ts'
 
 /**
@@ -9,12 +9,6 @@ import { sharedSources, useScope, useSource } from './use-source.ts'
  * and must not mutate its argument.
  */
 export type SetValue<T> = (next: T | ((current: T) => T)) => void
-
-/** The status that {@link useValue} returns after the value and its setter. */
-export interface ValueStatus extends Standing {
-  /** True while the value that is shown is not written yet. */
-  readonly isSaving: boolean
-}
 
 /** What `useValue` returns: the value, its setter, and its status. */
 export type SharedState<T, Shown = T> = readonly [value: Shown, setValue: SetValue<T>, status: ValueStatus]
@@ -63,7 +57,7 @@ export function useValue(path: string | null, initial?: unknown, options: Format
   // Components with the same key share one store (a "source"), which reads and writes the node.
   // `scope` is the provider's React context.
   const key = path === null ? null : JSON.stringify(['value', scope.key, as, path])
-  const make = (): SharedValue => new SharedValue(scope, path ?? '', as)
+  const make = (): SharedValue => new SharedValue((signal) => keeperOf(scope, signal), path ?? '', as)
   const { value, isSaving, isPending, error } = useSource(sharedSources, key, make, NO_VALUE, scope)
   // biome-ignore lint/correctness/useExhaustiveDependencies: an equal `initial` keeps its identity, also if it is written anew in every render
   const first = useMemo(() => initial, [JSON.stringify(initial)])

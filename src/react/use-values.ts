@@ -1,6 +1,6 @@
-import { checkFormat, decodeOrNothing, type FormatOptions } from './format.ts'
-import { keepEqual } from './keep-equal.ts'
-import type { Standing } from './source.ts'
+import { checkFormat, decodeOrNothing, type FormatOptions } from '../stores/format.ts'
+import { keepEqual } from '../stores/keep-equal.ts'
+import type { Standing } from '../stores/source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
 /** A child node in the result of {@link useValues}. */

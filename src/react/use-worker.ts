@@ -15,11 +15,11 @@ import {
   type WorkForOptions,
   workFor,
 } from '../index.ts'
-import { keepEqual } from './keep-equal.ts'
+import { keepEqual } from '../stores/keep-equal.ts'
+import { nameOf, queueOf } from '../stores/queue.ts'
+import { acrossSessions } from '../stores/reading.ts'
+import { type Standing, sourceOf } from '../stores/source.ts'
 import { optionKey } from './option-key.ts'
-import { nameOf, queueOf } from './queue.ts'
-import { acrossSessions } from './reading.ts'
-import { type Standing, sourceOf } from './source.ts'
 import { useFollowed, useOwnSources, useSource } from './use-source.ts'
 
 /** Returns a ref to the value of the last committed render. */

@@ -54,6 +54,8 @@ const PROGRAMS: Readonly<Record<string, readonly [first: readonly string[], agai
   '0.4 README.md 3': [['1, 4, 9, 16']],
   '0.6 README.md 1': [['4, 2']],
   '0.7 README.md 1': [['4, 2']],
+  '0.8 README.md 1': [['4, 2']],
+  '0.8 docs/reference/frameworks.md 1': [['Hello']],
   '0.2 data.md 1': [
     ['dark', '/theme has changed'],
     ['light', '/theme has changed'],

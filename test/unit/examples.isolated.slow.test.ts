@@ -37,6 +37,7 @@ const options = {
     'tabkeeper/inspector': ['../../src/inspector/index.ts'],
     'tabkeeper/node': ['../../src/node/index.ts'],
     'tabkeeper/react': ['../../src/react/index.ts'],
+    'tabkeeper/stores': ['../../src/stores/index.ts'],
     'tabkeeper/testing': ['../../src/testing/index.ts'],
   },
 }

@@ -56,14 +56,15 @@ export const WITHOUT_CASE: readonly Reason[] = [
     },
   },
   {
-    reason: 'The hooks and the inspector need React or a DOM.',
+    reason: 'The hooks and the inspector need React or a DOM, and no earlier release has the stores.',
     options: {
       ProviderProps: 'children throwOnError',
       KeeperProviderProps: 'keeper invitation group',
       FormatOptions: 'as',
       LeadershipOptions: 'id',
       MembershipOptions: 'id',
-      UseJobOptions: 'results',
+      JobStoreOptions: 'results',
+      tasksStore: 'query',
       useChannel: 'onMessage',
       useMembership: 'data',
       useOthers: 'value',

@@ -3,16 +3,18 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from './run.ts'
 
-const ENTRIES = ['index', 'node', 'react', 'testing', 'inspector', 'inline-worker', 'cloudflare']
+const ENTRIES = ['index', 'node', 'react', 'stores', 'testing', 'inspector', 'inline-worker', 'cloudflare']
 
 const PROGRAM = `import { createElement } from 'react'
 import { type BackoffOptions, Cache, Cell, type InvitationOptions, Keeper, KeeperError, TaskQueue, type TasksOf } from 'tabkeeper'
 import { KeeperProvider, useKeeper } from 'tabkeeper/react'
+import { type ValueStore, valueStore } from 'tabkeeper/stores'
 
 export const open = (): Promise<Keeper> => Keeper.open({ ensemble: 'typed' })
 export const isOurs = (error: unknown): boolean => error instanceof KeeperError && error.code === 'NoNode'
 export const App = ({ keeper }: { keeper: Keeper }) => createElement(KeeperProvider, { keeper, children: null })
 export const useOurs = (): Keeper | null => useKeeper()
+export const title = (): ValueStore<string> => valueStore(open(), '/title', '')
 export const options: [InvitationOptions, BackoffOptions] = [{ role: 'client' }, { delay: 100 }]
 
 const handlers = { count: async (text: string) => text.length }

@@ -1,9 +1,8 @@
 import { act } from 'react'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type SharedState, useChildren, useValue } from '../../../src/react/index.ts'
-import { OPENING, OpenKeeper } from '../../../src/react/open-keeper.ts'
-import { SharedValue } from '../../../src/react/shared-value.ts'
-import { SourceMap } from '../../../src/react/source.ts'
+import { SharedValue } from '../../../src/stores/shared-value.ts'
+import { SourceMap } from '../../../src/stores/source.ts'
 import { Stage } from './stage.ts'
 
 let stage: Stage
@@ -150,8 +149,7 @@ test('a change is written although its component unmounts immediately', async ()
 
 test('a change that is made as soon as the last one is written is written, too', async () => {
   const keeper = await stage.keeper()
-  const make = (): OpenKeeper => new OpenKeeper({ isGiven: true, open: async () => keeper })
-  const value = new SharedValue({ key: 'a keeper', first: OPENING, make, throwOnError: false }, '/step', 'json')
+  const value = new SharedValue(async () => keeper, '/step', 'json')
   // React renders in a microtask after a change, and so do the effects that follow.
   const goOn = (): void =>
     queueMicrotask(() => {

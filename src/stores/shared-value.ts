@@ -1,18 +1,18 @@
-// The base class `Source` is an external store for React. It runs `follow` while a component uses
-// the store, and `show` publishes new state. The *scope* is the provider's React context, which
-// leads to the keeper, this page's connection to the ensemble.
 import type { Keeper, Stat } from '../index.ts'
 import { decode, encode, type Format } from './format.ts'
 import { keepEqual } from './keep-equal.ts'
-import { keeperOf, type Scope } from './open-keeper.ts'
 import { acrossSessions, followNode, hasCode } from './reading.ts'
 import { asError, Source, type Standing } from './source.ts'
 
-export interface ValueState extends Standing {
+/** The status of a shared value. */
+export interface ValueStatus extends Standing {
+  /** True while the value that is shown is not written yet. */
+  readonly isSaving: boolean
+}
+
+export interface ValueState extends ValueStatus {
   /** Undefined if the node has no value, is not loaded yet, or has data that cannot be decoded. */
   readonly value: unknown
-  /** True while this page has changes that are not written yet. */
-  readonly isSaving: boolean
 }
 
 export const NO_VALUE: ValueState = Object.freeze({ value: undefined, isSaving: false, isPending: true, error: null })
@@ -32,12 +32,12 @@ interface Known {
 const knownFrom = (value: unknown, { version, mzxid }: Stat): Known => ({ value, version, zxid: mzxid, error: null })
 
 /**
- * The store behind `useValue`: the value of one znode, with optimistic updates. A change shows
- * immediately, so that it can back an input field, and is then written with compare-and-swap. If
- * another page has written meanwhile, the change is reapplied to the newer value.
+ * The value of one znode, with optimistic updates. A change shows immediately, so that it can back
+ * an input field, and is then written with compare-and-swap. If another page has written meanwhile,
+ * the change is reapplied to the newer value.
  */
 export class SharedValue extends Source<ValueState> {
-  readonly #scope: Scope
+  readonly #open: (signal: AbortSignal) => Promise<Keeper>
   readonly #path: string
   readonly #as: Format
   /** `follow` sets these two before anything can be written. */
@@ -51,16 +51,17 @@ export class SharedValue extends Source<ValueState> {
   #changes: readonly Change[] = []
   #saving: Promise<void> | null = null
 
-  constructor(scope: Scope, path: string, as: Format) {
+  /** `open` resolves with a keeper that stays open at least until the signal aborts. */
+  constructor(open: (signal: AbortSignal) => Promise<Keeper>, path: string, as: Format) {
     super(NO_VALUE)
-    this.#scope = scope
+    this.#open = open
     this.#path = path
     this.#as = as
   }
 
   protected async follow(signal: AbortSignal): Promise<void> {
     this.#signal = signal
-    this.#keeper = keeperOf(this.#scope, signal)
+    this.#keeper = this.#open(signal)
     const keeper = await this.#keeper
     const read = async (): Promise<number> => {
       const before = this.#known

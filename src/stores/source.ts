@@ -1,4 +1,6 @@
-/** The status fields that every hook except `useKeeper` returns with its result. */
+import type { Keeper } from '../index.ts'
+
+/** The status fields that stores and hooks report with their results. */
 export interface Standing {
   /** True while there is no result yet, for example because it is still loading. */
   readonly isPending: boolean
@@ -9,8 +11,8 @@ export interface Standing {
 export const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(String(thrown)))
 
 /**
- * An external store for `useSyncExternalStore`: a state that components render, and the code that
- * keeps it up to date (`follow`). A SourceMap starts it once and stops it once.
+ * A state that components render, and the code that keeps it up to date (`follow`). A SourceMap
+ * starts it once and stops it once.
  */
 export abstract class Source<S extends Standing> {
   readonly #listeners = new Set<() => void>()
@@ -73,6 +75,17 @@ export abstract class Source<S extends Standing> {
 }
 
 type Follow<S> = (show: (change: Partial<S>) => void, signal: AbortSignal) => Promise<void>
+
+/**
+ * Keeps a state up to date through `show`, until the signal aborts. `name` identifies the path, job
+ * or other object to follow.
+ */
+export type Follower<S> = (
+  keeper: Keeper,
+  name: string,
+  show: (change: Partial<S>) => void,
+  signal: AbortSignal,
+) => Promise<void>
 
 class FunctionSource<S extends Standing> extends Source<S> {
   readonly #follow: Follow<S>

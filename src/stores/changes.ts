@@ -4,7 +4,7 @@ import { acrossSessions } from './reading.ts'
 /** The parent of all queues' znodes. The paths of a task's record and leases contain its id. */
 export const QUEUES = '/tk/q'
 
-/** Tells a hook when to read again, by watching subtrees until the signal aborts. */
+/** Tells a store when to read again, by watching subtrees until the signal aborts. */
 export class Changes {
   /** How often events may have been missed, as between two sessions. */
   gaps = 0
@@ -22,7 +22,7 @@ export class Changes {
   ) {
     const follow = async (root: string): Promise<void> => {
       const notices = await acrossSessions(keeper, signal, () => keeper.watch(root, { recursive: true, signal }))
-      // The hook does not wait for the watch, because reads also work without a connection. So it
+      // The store does not wait for the watch, because reads also work without a connection. So it
       // may have missed a change.
       this.#changed()
       for await (const { type, path } of notices) {

@@ -5,7 +5,7 @@ export type Format = 'json' | 'text' | 'bytes'
 
 const FORMATS: readonly unknown[] = ['json', 'text', 'bytes']
 
-/** The options of hooks that read or write the data of nodes. */
+/** The options of stores and hooks that read or write the data of nodes. */
 export interface FormatOptions<F extends Format = Format> {
   /**
    * The format of the value. All pages must use the same one.

@@ -1,5 +1,5 @@
-// Hooks take a queue or its name. Their keys have only the name, because `keeper.queue` returns a
-// new object each time, and a component may call it in every render.
+// Stores and hooks take a queue or its name. The hooks' keys have only the name, because
+// `keeper.queue` returns a new object each time, and a component may call it in every render.
 import type { Keeper, TaskMap, TaskQueue } from '../index.ts'
 
 export const nameOf = (queue: string | { readonly name: string } | null): string | null =>

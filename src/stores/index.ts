@@ -1,0 +1,10 @@
+// The entry point `tabkeeper/stores`: the state behind the React hooks, for any framework.
+export type { Format, FormatOptions } from './format.ts'
+export { type JobStatus, type JobStoreOptions, jobStore } from './job.ts'
+export { type Jobs, jobsStore } from './jobs.ts'
+export { type GroupMember, type Members, membersStore } from './members.ts'
+export type { ValueStatus } from './shared-value.ts'
+export type { Standing } from './source.ts'
+export type { KeeperOrPromise, Store } from './store.ts'
+export { type Tasks, tasksStore } from './tasks.ts'
+export { type ValueStore, valueStore } from './value.ts'
