@@ -8,16 +8,16 @@ const [twoLines = ''] = blocksOf('test/browser/readme-device.spec.ts', 'README.m
 
 test("the README's two lines add a device, which shares the job", { tag: '@story' }, async ({ browsers, servers }) => {
   const opens = twoLines.replace('wss://signal.example.org', await servers.signal())
-  const program = `${job.replace(/^const keeper = .*\n/m, opens)}window.keeper = keeper`
+  const program = `${job.replace(/^const keeper = .*\n/m, opens).replace('2000', '20')}window.keeper = keeper`
   const [laptop, phone] = (await browsers(2)) as [Page, Page]
-  const [link = '', result] = await run(laptop, program)
-  expect(result).toBe('4, 2')
+  const [link = '', ...printed] = await run(laptop, program)
+  expect(printed.at(-1)).toBe('1,4,9,16,25,36,49,64')
 
   await phone.evaluate((hash) => location.replace(hash), new URL(link).hash)
-  expect((await run(phone, program))[1]).toBe('4, 2')
+  expect((await run(phone, program)).slice(1)).toEqual(['1,4,9,16,25,36,49,64'])
   const [onLaptop, onPhone] = await Promise.all(
     [laptop, phone].map((page) => page.evaluate(() => window.keeper.ensemble)),
   )
   expect(onPhone).toBe(onLaptop)
-  expect(await phone.evaluate(async () => (await window.keeper.queue('texts').jobs()).length)).toBe(1)
+  expect(await phone.evaluate(async () => (await window.keeper.queue('squares').jobs()).length)).toBe(1)
 })
