@@ -77,10 +77,22 @@ const MUTANT_SAMPLE = [
   'block-confirmed-before-durable',
   'fork-from-the-own-log',
   'hold-waits-too-long',
+  'abandoned-after-any-pause',
   'evicted-leader-answers-sync',
   'restored-log-dropped',
   'retry-not-recognised',
   'completion-without-lease',
+]
+
+/** The seeds of the profile `pauses` prove nothing unless all of this happens in them. */
+const PAUSE_MARKS = [
+  'ended-early',
+  'visitor-finds-nobody',
+  'kept-for-a-returning-page',
+  'holder-cut-off',
+  'former-leader-resumes',
+  'long-pause-restarted-server-visitor',
+  'long-pause-shared-server-visitor',
 ]
 
 /** Words in the titles of the stories that guard data or locks, or that link two browsers. */
@@ -146,6 +158,7 @@ const CI: Readonly<Record<string, Work>> = {
   'sim-restored': seeds('restored', '1-10'),
   'sim-visits': seeds('visits', '1-10'),
   'sim-secret': seeds('secret', '1-10'),
+  'sim-pauses': sim('--profile', 'pauses', '--seeds', '1-30', '--require', PAUSE_MARKS.join(',')),
   'sim-walk': seeds('walk', '201-4000'),
 }
 
@@ -178,6 +191,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   'sim-coverage': sim('--coverage'),
   'sim-witness': manySeeds('witness', 5000),
   'sim-secret': manySeeds('secret', 2000),
+  'sim-pauses': manySeeds('pauses', 1000),
   'sim-tasks': manySeeds('tasks', 2000),
   'sim-pool': manySeeds('pool', 5000),
   'sim-jobs': manySeeds('jobs', 200),

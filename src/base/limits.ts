@@ -75,3 +75,9 @@ export const TIMES = {
   sessionTimeoutMin: 2000,
   sessionTimeoutMax: 24 * 3600 * 1000,
 } as const
+
+/**
+ * The largest factor by which an established role lengthens `TIMES.silence` on a slow network. It
+ * is small, because a leader that is cut off must not serve stale reads for long.
+ */
+export const SILENCE_PATIENCE_MAX = 3

@@ -130,6 +130,15 @@ export interface LogStatus {
   readonly bytes?: number
 }
 
+/** The response to `APPEND`. */
+export interface Stored {
+  /**
+   * For how many milliseconds the write lease was unused before this connection took it. It is
+   * omitted if the server does not know that, and by servers of release 0.8 or older.
+   */
+  readonly idle?: number | undefined
+}
+
 /**
  * The response to `UPLOAD` and `UPLOAD_BLOCK`. A refusal ends the upload, but not the connection.
  */

@@ -72,7 +72,7 @@ const NEVER_BEHIND = { lacksRecords: async () => false, takeRecords: async () =>
 const votingWith = (witness: Witness): VotingReplica => ({
   runWitness: async (end, roundTrip) => witness.start(end, roundTrip),
   nextWrite: async (stored, room) => witness.next(stored, room),
-  witnessHeard: async (lastPassedCheck, lastStoredWrite) => witness.heard(lastPassedCheck, lastStoredWrite),
+  witnessHeard: async (...heard) => witness.heard(...heard),
   endWitness: async (reason) => witness.end(reason),
 })
 

@@ -1,5 +1,6 @@
 import { EMPTY, Slab } from '../base/bytes.ts'
 import { ERROR_CODES } from '../base/errors.ts'
+import { abandonedAfter } from '../base/hold-timeouts.ts'
 import type { SessionId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
 import type { PreparedChange } from '../base/prepared-change.ts'
@@ -39,6 +40,10 @@ export class Leader {
   #now: number
   #reapedAt: number
   #hasTicked = false
+  /** The sessions that existed when this leader began. */
+  readonly #inherited: ReadonlySet<SessionId>
+  /** Those of them that `endAbandoned` may end, because they have shown no activity since. */
+  readonly #unheard: Set<SessionId>
 
   /**
    * Every session gets a full timeout from now, because this leader does not know when its client
@@ -51,6 +56,8 @@ export class Leader {
     this.#now = now
     this.#reapedAt = now
     for (const { id, timeout } of state.sessions.values()) this.#expiry.touch(id, timeout, now)
+    this.#inherited = new Set(Array.from(state.sessions.values(), ({ id }) => id))
+    this.#unheard = new Set(this.#inherited)
   }
 
   /**
@@ -79,8 +86,33 @@ export class Leader {
   /** Restarts the session's timeout, unless the session has already expired. */
   touch(session: SessionId, now: number): void {
     this.#now = now
+    this.#unheard.delete(session)
     const known = this.#expiry.has(session) ? this.#state.sessions.get(session) : undefined
     if (known !== undefined) this.#expiry.touch(session, known.timeout, now)
+  }
+
+  /**
+   * Handles a replica's report that a session's client is there. If that session is older than this
+   * leader, the ensemble is resuming after an outage or a sleep. Other clients may be on their way
+   * back too, so no session counts as abandoned.
+   */
+  reported(session: SessionId, now: number): void {
+    if (this.#inherited.has(session)) this.#unheard.clear()
+    this.touch(session, now)
+  }
+
+  /**
+   * Returns the requests that end the abandoned sessions without waiting for their timeouts. Before
+   * this leader, none has had a quorum for `idle` milliseconds.
+   */
+  endAbandoned(idle: number): Uint8Array<ArrayBuffer>[] {
+    const requests: Uint8Array<ArrayBuffer>[] = []
+    for (const { id, timeout } of this.#state.sessions.values()) {
+      if (!(this.#unheard.has(id) && this.#expiry.has(id) && idle >= abandonedAfter(timeout))) continue
+      this.#expiry.remove(id)
+      requests.push(encodeLeaderRequest({ kind: 'endSession', session: id }))
+    }
+    return requests
   }
 
   /**

@@ -174,6 +174,12 @@ export interface ReplicaServer {
   startLeading(now: number): void
   stopLeading(): void
   /**
+   * Ends the sessions whose clients have certainly lost their holds, because no leader had a quorum
+   * for `idle` milliseconds before this one. It ends none if a client from before that pause is
+   * back. `own` is the session of this replica's page, which may not have been reported yet.
+   */
+  endAbandoned?(idle: number, own: SessionId | null, now: number): readonly ServerOrder[]
+  /**
    * Makes writes fail with QuotaExceeded unless they are admitted: those of this replica's clients
    * before they go to the leader, and all that this replica prepares.
    */

@@ -268,7 +268,12 @@ export class Server implements ReplicaServer {
   }
 
   touch(sessions: Uint8Array, now: number): void {
-    for (const session of decodeTouched(sessions)) this.#leader?.touch(session, now)
+    for (const session of decodeTouched(sessions)) this.#leader?.reported(session, now)
+  }
+
+  endAbandoned(idle: number, own: SessionId | null, now: number): readonly ServerOrder[] {
+    if (own !== null) this.#leader?.reported(own, now)
+    return requests(this.#leader?.endAbandoned(idle))
   }
 
   ticked(now: number, wall: number): readonly ServerOrder[] {

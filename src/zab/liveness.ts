@@ -9,6 +9,7 @@
  * counts an event for diagnostics.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
+import { SILENCE_PATIENCE_MAX } from '../base/limits.ts'
 import { autopilotOnTick } from './autopilot.ts'
 import { tryCommit } from './broadcast.ts'
 import { judgeTrees } from './digests.ts'
@@ -99,11 +100,6 @@ function lateOnTick(peer: Peer, role: Leading, since: number, orders: Order[]): 
  */
 const PATIENCE_MAX = 8
 const PATIENCE_GROWTH = 1.5
-/**
- * Caps `patience` for the silence timeout of an established role, because a leader that is cut off
- * must not serve stale reads for long.
- */
-const SILENCE_PATIENCE_MAX = 3
 /** After this many milliseconds without trouble `patience` shrinks by one step. */
 const STEADY_STEP = 20_000
 

@@ -3,6 +3,7 @@ import { live } from './run.ts'
 import { TakeoverRun } from './takeover/run.ts'
 import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
+import { PausesRun } from './witness/pauses-run.ts'
 import { SecretRun } from './witness/secret-run.ts'
 import { witnessRun } from './witness/witness-run.ts'
 
@@ -12,7 +13,7 @@ import { witnessRun } from './witness/witness-run.ts'
  * with a task queue; browsers that keep files of tasks; jobs; unequal devices; a full quota;
  * holders of a lock that are cut off; disks that are restored from backups;
  * people who open and close pages; a signaling server with the only vote; a change of the secret;
- * tabs that take over from stopped ones; and an untimed walk.
+ * sessions after everybody was away; tabs that take over from stopped ones; and an untimed walk.
  */
 export const HARNESSES = [
   'zab',
@@ -30,6 +31,7 @@ export const HARNESSES = [
   'visits',
   'witness',
   'secret',
+  'pauses',
   'takeover',
   'walk',
 ] as const
@@ -65,6 +67,10 @@ export async function play(harness: Harness, seed: number): Promise<Outcome> {
   }
   if (harness === 'witness' || harness === 'secret') {
     const report = await (harness === 'secret' ? new SecretRun(seed) : witnessRun(seed)).live()
+    return { ...report, steps: report.events }
+  }
+  if (harness === 'pauses') {
+    const report = await new PausesRun(seed).live()
     return { ...report, steps: report.events }
   }
   if (harness === 'takeover') {

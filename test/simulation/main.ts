@@ -22,7 +22,7 @@ import { soak } from './soak.ts'
 
 const OPTIONS = [
   ...['profile', 'walk', 'seeds', 'minutes', 'jobs', 'stop', 'mutation', 'trace', 'only', 'shape', 'shrink'],
-  ...['soak', 'nightly', 'from', 'dir', 'scenario', 'coverage', 'mutations'],
+  ...['require', 'soak', 'nightly', 'from', 'dir', 'scenario', 'coverage', 'mutations'],
   ...['exhaustive', 'crashes', 'leads', 'follows', 'transactions', 'step-downs', 'resets'],
 ]
 const line = new CommandLine(process.argv.slice(2), OPTIONS)

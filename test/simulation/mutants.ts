@@ -19,6 +19,7 @@ import { ACCESS_MUTANTS } from './tasks/access-mutants.ts'
 import { POOL_MUTANTS } from './tasks/pool-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
 import { TRANSFER_MUTANTS } from './transfer-mutants.ts'
+import { PAUSE_MUTANTS } from './witness/pause-mutants.ts'
 import { SECRET_MUTANTS } from './witness/secret-mutants.ts'
 import { SERVER_LOG_MUTANTS } from './witness/server-log-mutants.ts'
 import { WITNESS_MUTANTS } from './witness/witness-mutants.ts'
@@ -55,6 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EARLY_COMMIT_MUTANTS,
   ...SCALE_MUTANTS,
   ...WITNESS_MUTANTS,
+  ...PAUSE_MUTANTS,
   ...SERVER_LOG_MUTANTS,
   ...SECRET_MUTANTS,
   ...RESTORED_MUTANTS,

@@ -20,6 +20,7 @@ const PORTION: Record<Harness, number> = {
   visits: 20,
   witness: 20,
   secret: 20,
+  pauses: 10,
   takeover: 50,
   walk: 200,
 }
@@ -62,5 +63,7 @@ export async function playSeeds(harness: Harness, line: CommandLine): Promise<nu
     `${harness}, ${jobs} job${jobs === 1 ? '' : 's'}, ${seconds.toFixed(0)} s, ${(seeds / seconds).toFixed(1)} seeds/s: ${ratesOf(sum)}`,
   )
   console.log(`${sum.passed} passed, ${sum.failures.length} failed`)
-  return sum.failures.length > 0 || sum.passed === 0 ? 1 : 0
+  const missing = (line.value('require')?.split(',') ?? []).filter((name) => !sum.marks.some(([hit]) => hit === name))
+  if (missing.length > 0) console.log(`No seed has these required marks: ${missing.join(', ')}`)
+  return sum.failures.length > 0 || missing.length > 0 || sum.passed === 0 ? 1 : 0
 }

@@ -5,6 +5,7 @@ import type { Shape } from './shape.ts'
 import { TakeoverRun } from './takeover/run.ts'
 import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
+import { PausesRun } from './witness/pauses-run.ts'
 import { SecretRun } from './witness/secret-run.ts'
 import { witnessRun } from './witness/witness-run.ts'
 
@@ -38,6 +39,10 @@ export async function playPart(harness: Harness, seed: number, part: Part): Prom
   if (harness === 'restored' || harness === 'takeover') {
     const Run = harness === 'restored' ? RestoredRun : TakeoverRun
     const { failure, log, faults } = await new Run(seed, part.only ?? null).live()
+    return { failure, lines: log, faults, shape: null }
+  }
+  if (harness === 'pauses') {
+    const { failure, log, faults } = await new PausesRun(seed).live()
     return { failure, lines: log, faults, shape: null }
   }
   if (harness === 'visits' || harness === 'witness' || harness === 'secret') {

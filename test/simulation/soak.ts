@@ -35,6 +35,7 @@ const PORTION: Record<Harness, number> = {
   visits: 20,
   witness: 20,
   secret: 20,
+  pauses: 10,
   takeover: 50,
   walk: 500,
 }
@@ -55,6 +56,7 @@ const SHARE: Record<Harness, number> = {
   visits: 1,
   witness: 1,
   secret: 1,
+  pauses: 0.25,
   takeover: 1,
   walk: 1,
 }

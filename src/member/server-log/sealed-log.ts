@@ -9,6 +9,7 @@ import {
   type LogStatus,
   type LogSummary,
   READ,
+  type Stored,
   TAG_BYTES,
   UPLOAD,
   UPLOAD_BLOCK,
@@ -107,6 +108,8 @@ export class SealedLog {
   #sent: Promise<unknown> = Promise.resolve()
   /** What the server reported when the connection opened. */
   readonly summary: LogSummary
+  /** What the server reported as `Stored.idle` with the latest stored block. */
+  idleBefore: number | undefined
 
   private constructor(parts: SealedLogParts, channel: LogChannel, activity: LogActivity, summary: LogSummary) {
     this.#channel = channel
@@ -218,7 +221,8 @@ export class SealedLog {
       for (const part of partsOf(record, this.#partBytes)) {
         const block = await this.#sealer.seal(this.#next, this.#tag, part)
         const asked = latest
-        const stored = this.#channel.ask('stored', kindOf(part), this.#next, block).then(async (answer) => {
+        const stored = this.#channel.ask<Stored>('stored', kindOf(part), this.#next, block).then(async (answer) => {
+          this.idleBefore = answer.idle
           if (report !== null) latest = await report(asked)
           return answer
         })

@@ -23,9 +23,10 @@ export interface VotingReplica {
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**
    * Reports the server's acknowledgments. Returns the number of the witness's newest check of the
-   * log's lease, which may still be pending.
+   * log's lease, which may still be pending. `idleBefore` comes with a stored write: for how many
+   * milliseconds the lease was unused before this page took it, if the server knows that.
    */
-  witnessHeard(lastPassedCheck: number, lastStoredWrite?: number): Promise<number>
+  witnessHeard(lastPassedCheck: number, lastStoredWrite?: number, idleBefore?: number): Promise<number>
   endWitness(reason: string): Promise<unknown>
 }
 
@@ -68,7 +69,7 @@ export async function voteWith(
       const stored =
         record === null ? log.hold() : log.append(record, (lastPassedCheck) => replica.witnessHeard(lastPassedCheck))
       // Acknowledge the writes in order.
-      const done = Promise.all([stored, inFlight.at(-1)]).then(() => replica.witnessHeard(0, number))
+      const done = Promise.all([stored, inFlight.at(-1)]).then(() => replica.witnessHeard(0, number, log.idleBefore))
       done.catch((error: unknown) => voting.end(error))
       inFlight.push(done)
       // Wait for a snapshot to be stored, because until then the log still counts as too long.

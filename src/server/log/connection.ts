@@ -10,6 +10,7 @@ import {
   READ,
   READ_BACK,
   type Refusal,
+  type Stored,
   TAG_BYTES,
   UPLOAD,
   UPLOAD_BLOCK,
@@ -182,7 +183,7 @@ export class LogConnection implements BinaryReceiver, LogUser {
     const block = { number, bytes, snapshot, continues: has(FLAGS.continues) }
     const stored = this.#store(bytes, this.#logs.append(id, block, this))
     const refused = (await stored) ?? (await this.#checkTopic(number === 0))
-    if (refused === null) this.#answer(id, { type: 'stored', next: number + 1 })
+    if (refused === null) this.#answer(id, { type: 'stored', next: number + 1, idle: this.#logs.idleBefore(id, this) })
     else this.#refuse(refused)
   }
 
@@ -251,7 +252,7 @@ export class LogConnection implements BinaryReceiver, LogUser {
    * Sends a reply, together with the log's status: its size, whether a quota is almost used up
    * (`full`), whether another browser has used it (`others`), and whether it needs repair.
    */
-  #answer(id: string, answer: { readonly type: string; readonly next?: number }): void {
+  #answer(id: string, answer: { readonly type: string; readonly next?: number } & Stored): void {
     const log = this.#logs.get(id)
     const full = this.#logs.shortage(id)
     const status: LogStatus = {

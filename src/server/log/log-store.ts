@@ -12,6 +12,7 @@ import type { Access } from '../access.ts'
 import type { Peers } from '../peers.ts'
 import { Refusals } from '../refusals.ts'
 import { type Store, withPrefix } from '../store.ts'
+import { LeaseHistory } from './lease-history.ts'
 import { type LogUser, OpenLog } from './open-log.ts'
 import { type NumberedBlock, readBackward, readForward } from './read-blocks.ts'
 import {
@@ -169,6 +170,8 @@ export class LogStore {
   #scan = { began: 0, took: 0 }
   #recountAt = Number.POSITIVE_INFINITY
   readonly #leases: WriteLeases
+  /** Null if the store is shared, because another process may then serve a lease unnoticed. */
+  readonly #history: LeaseHistory | null
   readonly #days: UptimeDays
   /** The day on which the logs were last swept. */
   #sweptOn = 0
@@ -184,6 +187,7 @@ export class LogStore {
     this.#now = now
     this.#days = new UptimeDays(parts.alwaysOn ? null : store)
     this.#leases = new WriteLeases(now, peers)
+    this.#history = this.#isShared ? null : new LeaseHistory(now)
     this.#peers = peers
     peers?.listen((message) => {
       if (message.type === 'recount') this.#planRecount(RECOUNT.urgentMs)
@@ -286,9 +290,18 @@ export class LogStore {
     if (typeof open === 'string') return open
     if (open.log === null || !follows(open.log, number, tag) || open.discardUnfinished()) return 'moved'
     this.#leases.hold(id, by)
+    this.#history?.used(id, by)
     // A leader takes this reply as proof that it still leads, and answers `sync` on that basis. So
     // check the store and not only the cache: another process may have written.
     return this.#counted(await open.verify())
+  }
+
+  /**
+   * Returns for how many milliseconds the log's lease was unused before this connection took it, or
+   * undefined if that is unknown.
+   */
+  idleBefore(id: string, by: LogUser): number | undefined {
+    return this.#history?.idleBefore(id, by)
   }
 
   /**
@@ -339,6 +352,7 @@ export class LogStore {
     const size = (isSnapshot ? (log.begun?.bytes ?? 0) : log.bytes) + bytes.length
     const quota = this.#quotaOf(log, by)
     if (!this.#fits(size, quota, bytes.length, votes, votes && !isSnapshot ? log : null)) return 'full'
+    this.#history?.used(id, by)
     const written = open.edit((edit) => {
       const { log: head } = edit
       if (head.bytes === 0) Object.assign(head, termsOf(head, by.access))

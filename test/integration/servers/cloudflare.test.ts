@@ -75,7 +75,10 @@ test('subscriptions and open logs survive the hibernation of their object', asyn
     await sleep(3000)
     expect(await a.ask({ type: 'ping', links: true })).toMatchObject({ keeps: true })
   }
-  expect(await writer.append()).toMatchObject({ type: 'stored', next: 2 })
+  const stored = await writer.append()
+  expect(stored).toMatchObject({ type: 'stored', next: 2 })
+  // The object has forgotten when the lease was last used.
+  expect(stored).not.toHaveProperty('idle')
   b.say({ type: 'publish', topic: topics[19] })
   expect(await a.next()).toMatchObject({ type: 'publish' })
   expect(await call('alarm?user=cyd&days=0')).not.toBe(before)

@@ -122,6 +122,33 @@ describe.each(Object.entries(DIRECT_HOSTS))('a server on %s', (_, make) => {
     expect(await leader.hold()).toMatchObject({ type: 'refused', reason: 'moved' })
   })
 
+  test('reports for how long a lease was unused, unless it has restarted or shares its store', async () => {
+    const topic = hex()
+    const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 2200))
+    let last: Client = await Client.log(url(), topic)
+    expect(await last.append(SNAPSHOT)).not.toHaveProperty('idle')
+    const successor = async (): Promise<Client> => Object.assign(await Client.log(url(), topic), { end: last.end })
+    // The pause counts from the last renewal, which is later than the last write.
+    await pause()
+    const renewedAt = performance.now()
+    expect(await last.hold()).toMatchObject({ type: 'holds' })
+    await last.close()
+    await pause()
+    last = await successor()
+    const stored = await last.append()
+    expect(stored).toMatchObject({ type: 'stored' })
+    if (host.urls.length > 1) expect(stored).not.toHaveProperty('idle')
+    else {
+      expect(stored['idle']).toBeGreaterThan(2000)
+      expect(stored['idle']).toBeLessThan(performance.now() - renewedAt + 50)
+    }
+    await host.kill()
+    await host.start(...FLAGS_OF_HOST)
+    const restarted = await (await successor()).append()
+    expect(restarted).toMatchObject({ type: 'stored' })
+    expect(restarted).not.toHaveProperty('idle')
+  })
+
   test('discards half a record for another page, and keeps to the quota', async () => {
     const topic = hex()
     const first = await Client.log(url(), topic)

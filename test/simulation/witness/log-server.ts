@@ -37,6 +37,8 @@ export class LogServer {
   #state: KeptState
   /** All states that this folder has had. */
   readonly past: KeptState[]
+  /** The periods in which one connection has got all confirmations of blocks and of the lease. */
+  readonly uses: { readonly by: Wire; readonly from: number; until: number }[] = []
   /** The process has ended. */
   ended = false
   /** The connection whose message is being handled. */
@@ -97,6 +99,7 @@ export class LogServer {
       send: (message: string | Uint8Array) => {
         if (!isOpen) return
         const confirms = typeof message === 'string' && /^{"type":"(stored|holds)"/.test(message)
+        if (confirms) this.#confirmed(wire)
         if (confirms && this.site.wasFencedEmpty && this.end !== null)
           this.site.broken(new Violation('S3', `${this.url} confirms a log that was created after the fence`))
         send(this.site.isPrevious ? asVersion1(message) : message)
@@ -122,6 +125,13 @@ export class LogServer {
         else if (!open.pass(request)) this.site.broken(new Error(`the server cannot read request ${request[0]}`))
       })
     }
+  }
+
+  #confirmed(by: Wire): void {
+    const { now } = this.site.world
+    const last = this.uses.at(-1)
+    if (last?.by === by) last.until = now
+    else this.uses.push({ by, from: now, until: now })
   }
 
   #stored(keys: KeptState['keys'], by: Wire | null): void {
@@ -156,6 +166,6 @@ function peersOf(world: World, all: ((message: PeerMessage) => void)[]): Peers {
 /** Removes the fields that a server of release 0.3 does not send. */
 function asVersion1(message: string | Uint8Array): string | Uint8Array {
   if (typeof message !== 'string') return message
-  const { version, boundary, oldest, quota, room, damaged, bytes, ...rest } = JSON.parse(message)
+  const { version, boundary, oldest, quota, room, damaged, bytes, idle, ...rest } = JSON.parse(message)
   return JSON.stringify(rest.type === 'kept' ? { ...rest, bytes } : rest)
 }

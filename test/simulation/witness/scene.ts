@@ -195,7 +195,7 @@ export class Scene {
     this.fault('freeze', 0.3, (node, random) => this.freeze(node, 200 + random.exp(3000)))
     this.fault('stepDown', 0.2, (node) => node.replica?.stepDown('asked'))
     this.fault('hide', 0.2, (node) => node.hide(!node.hidden))
-    this.fault('apart', 0.3, (node, random) => this.#part(node, random.pick(this.nodes), 200 + random.exp(3000)))
+    this.fault('apart', 0.3, (node, random) => this.part(node, random.pick(this.nodes), 200 + random.exp(3000)))
     this.fault('offline', 0.3, (node, random) => this.#cutFromServers(node, 200 + random.exp(3000)))
     // Its page goes on to read and write, and may believe that it leads.
     this.fault('network', 0.3, (node, random) => this.cutOff(node, 2000 + random.exp(4000)))
@@ -231,7 +231,7 @@ export class Scene {
   /** For this long the page reaches neither servers nor other pages. */
   cutOff(node: Node, ms: number): void {
     this.#cutFromServers(node, ms)
-    for (const other of this.nodes) this.#part(node, other, ms)
+    for (const other of this.nodes) this.part(node, other, ms)
   }
 
   /** Sets the server's quota to anything from nothing to three times the size of its log. */
@@ -495,7 +495,8 @@ export class Scene {
     ambush.strike(node)
   }
 
-  #part(a: Node, b: Node, ms: number): void {
+  /** For this long the two pages do not reach each other. */
+  part(a: Node, b: Node, ms: number): void {
     if (a === b) return
     this.say(`${a.id} and ${b.id} are apart`)
     this.#network.cut(a.id, b.id)
