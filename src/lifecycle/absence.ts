@@ -1,11 +1,12 @@
 // Decides what becomes of a page's session and holds after a time in which the page did not run.
 
 /**
+ * - `stopped`: the hidden page may have been stopped without an event (see stops.ts).
  * - `withReplica`: the page was frozen together with its worker.
  * - `withoutReplica`: the page had no worker, but kept its session's Web Lock.
  * - `afterGoodbye`: the page had released that lock too, so any page could end the session.
  */
-export type AbsenceKind = 'withReplica' | 'withoutReplica' | 'afterGoodbye'
+export type AbsenceKind = 'stopped' | 'withReplica' | 'withoutReplica' | 'afterGoodbye'
 
 /** What a page knows when it runs again. */
 export interface Absence {
@@ -29,6 +30,8 @@ export function judgeAbsence({ kind, wasAlone, hasOtherRun, wasEnded, hasTimedOu
   // A replica that has stayed finds out by itself whether the session is over.
   if (kind === 'withReplica') return hasStoodStill ? 'keep' : 'abortHolds'
   if (wasEnded) return 'endSession'
+  // The clock alone ends no session here, because the other tabs may have slept too.
+  if (kind === 'stopped') return hasTimedOut && !hasStoodStill ? 'abortHolds' : 'keep'
   if (kind === 'withoutReplica' && hasStoodStill) return 'keep'
   return hasTimedOut ? 'endSession' : 'abortHolds'
 }

@@ -1,11 +1,11 @@
-// Shows other tabs that the owner of an offered log still runs. eviction.ts sends the probes.
+// Shows other tabs that the owner of a log or session still runs. eviction.ts sends the probes.
 
 /**
- * Answers the probes of the offer with this name, until the returned function is called. A worker
- * and its visible page both do this, because either thread may be busy for seconds.
+ * Answers the probes of the offer or session with this lock, until the returned function is called.
+ * For an offer, a worker and its visible page both do this, because either may be busy for seconds.
  */
-export function answerProbes(offer: string, mayAnswer = (): boolean => true): () => void {
-  const channel = new BroadcastChannel(offer)
+export function answerProbes(lock: string, mayAnswer = (): boolean => true): () => void {
+  const channel = new BroadcastChannel(lock)
   // A probe is `false`. The other thread's answers arrive here too.
   channel.onmessage = ({ data }) => !data && mayAnswer() && channel.postMessage(true)
   return () => channel.close()

@@ -2,13 +2,11 @@
 // revocable.ts has the Web Locks of an eviction.
 
 import { unwrap } from 'idb'
+import { PROBE_MS } from '../base/uptime.ts'
 import { openDatabase } from './database.ts'
 import type { Locks } from './locks.ts'
 import { databaseName, type Identity } from './names.ts'
 import { evictOwners, type OfferedLog, offeredLogs } from './revocable.ts'
-
-/** The timeout of a probe of another worker or of its database, in milliseconds. */
-const ANSWER_MS = 1000
 
 /** The steps of an eviction, for one worker. */
 export interface Eviction {
@@ -29,9 +27,9 @@ export const browserEviction = (locks: Locks, name: string, self: Identity): Evi
   evict: (logs) => evictOwners(locks, name, logs),
 })
 
-/** Resolves with true if neither the worker that has made this offer nor its page answers. */
-function isSilent(offer: string): Promise<boolean> {
-  const channel = new BroadcastChannel(offer)
+/** Resolves with true if nobody answers a probe of the offer or session with this lock. */
+export function isSilent(lock: string): Promise<boolean> {
+  const channel = new BroadcastChannel(lock)
   return goesUnanswered((answered) => {
     // The probes of other tabs arrive here too.
     channel.onmessage = ({ data }) => data && answered()
@@ -66,7 +64,7 @@ async function isBlocked(databases: IDBFactory, name: string): Promise<boolean> 
 function goesUnanswered(ask: (answered: () => void) => void): Promise<boolean> {
   const began = Date.now()
   return new Promise((resolve) => {
-    setTimeout(() => resolve(Date.now() - began < 2 * ANSWER_MS), ANSWER_MS)
+    setTimeout(() => resolve(Date.now() - began < 2 * PROBE_MS), PROBE_MS)
     ask(() => resolve(false))
   })
 }

@@ -1,7 +1,7 @@
 import type { EnsembleId } from '../../base/ids.ts'
 import { sessionLock } from '../../base/liveness-locks.ts'
 import { holdLock } from './page-locks.ts'
-import { forgetSessions, markOf, markSession, type SessionMark } from './session-marks.ts'
+import { forgetSessions, markHidden, markOf, markSession, type SessionMark } from './session-marks.ts'
 
 /**
  * A session of this page, with the Web Lock that shows that the page is alive. When the lock
@@ -43,6 +43,16 @@ export class HeldSession {
    */
   mark(mark: SessionMark): void {
     this.isMarked = markSession(this.#lock, mark)
+  }
+
+  /** Records when the session of this hidden page would time out, or with null that it would not. */
+  markHidden(timesOutAt: number | null): void {
+    markHidden(this.#lock, timesOutAt)
+  }
+
+  /** Unlike `wasEnded`, this stays false if the application clears localStorage. */
+  get isEnding(): boolean {
+    return markOf(this.#lock) === 'ending'
   }
 
   /** True if the record shows that another page has ended the session. */

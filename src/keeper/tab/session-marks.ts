@@ -13,7 +13,7 @@ import type { FormerSession } from '../../replica/service/service-api.ts'
  * - `open`: the page runs, or has crashed unnoticed.
  * - `crashed`: another page has seen the session's lock become free without a goodbye.
  * - `left`: the page is closing gracefully, and is notifying the other members itself.
- * - `ending`: the page has left, and another one has begun to end its session.
+ * - `ending`: the page has left or was stopped, and another one has begun to end its session.
  * - A number: the page is frozen, and its session times out then, in milliseconds since 1970.
  */
 export type SessionMark = 'open' | 'crashed' | 'left' | 'ending' | number
@@ -25,10 +25,13 @@ export type SessionMark = 'open' | 'crashed' | 'left' | 'ending' | number
  */
 const own = new Set<string>()
 
-/** Records a session of this page. Returns false if localStorage has refused that. */
+/**
+ * Records a session of this page, unless it is ending. Returns false if localStorage has refused
+ * that.
+ */
 export function markSession(lock: string, mark: SessionMark): boolean {
   own.add(lock)
-  return inStorage((storage) => storage.setItem(lock, String(mark))) !== null
+  return markOf(lock) === 'ending' || store(lock, mark)
 }
 
 export const markOf = (lock: string): string | null => inStorage((storage) => storage.getItem(lock))
@@ -38,19 +41,41 @@ export const markOf = (lock: string): string | null => inStorage((storage) => st
  * because this page may be left before it has ended the sessions.
  */
 export function markEnding(locks: readonly string[]): void {
-  for (const lock of locks) if (markOf(lock) === 'left') inStorage((storage) => storage.setItem(lock, 'ending'))
+  for (const lock of locks) if (markOf(lock) === 'left') store(lock, 'ending')
+}
+
+/** Like `markEnding`, for the session of a stopped page. Returns false if that was refused. */
+export const markStopped = (lock: string): boolean => store(lock, 'ending')
+
+/** COMPAT(0.8): This is a second key, because 0.8 misreads any mark of a running page but `open`. */
+const hiddenKey = (lock: string): string => lock.replace(':session:', ':hidden:')
+
+/**
+ * Records when the session of this hidden page times out if the page is stopped now, in
+ * milliseconds since 1970. Null removes the record. So does a refusal, because the old time would
+ * be too early.
+ */
+export function markHidden(lock: string, timesOutAt: number | null): void {
+  if (timesOutAt === null || !store(hiddenKey(lock), timesOutAt))
+    inStorage((storage) => storage.removeItem(hiddenKey(lock)))
+}
+
+/** Returns the time from `markHidden`, or null if there is none or the page is gone. */
+export function timeoutOfHidden(lock: string): number | null {
+  const timesOutAt = Number.parseInt(markOf(hiddenKey(lock)) ?? '', 10)
+  return Number.isNaN(timesOutAt) || !['open', 'ending'].includes(markOf(lock) ?? '') ? null : timesOutAt
 }
 
 /** Records that the page of this session no longer runs, unless it has recorded that itself. */
 export function markCrashed(lock: string): void {
-  if (markOf(lock) === 'open') inStorage((storage) => storage.setItem(lock, 'crashed'))
+  if (markOf(lock) === 'open') store(lock, 'crashed')
 }
 
 /** Removes the records of sessions that have ended. */
 export function forgetSessions(locks: readonly string[]): void {
   for (const lock of locks) own.delete(lock)
   inStorage((storage) => {
-    for (const lock of locks) storage.removeItem(lock)
+    for (const key of [...locks, ...locks.map(hiddenKey)]) storage.removeItem(key)
   })
 }
 
@@ -80,6 +105,9 @@ function isSessionLock(name: string): boolean {
   const ensemble = name.split(':', 2)[1]
   return isEnsembleId(ensemble) && livenessLockOf(ensemble as EnsembleId, name)?.kind === 'session'
 }
+
+const store = (key: string, mark: SessionMark): boolean =>
+  inStorage((storage) => storage.setItem(key, String(mark))) !== null
 
 /**
  * Runs `use` on localStorage, and returns null on an error. If localStorage is forbidden or full,

@@ -19,6 +19,11 @@ test.each<[string, Partial<Absence>, Verdict]>([
   ['the same, for too long', { kind: 'afterGoodbye', hasTimedOut: true }, 'endSession'],
   ['a lone page with its replica', { kind: 'withReplica', hasTimedOut: true }, 'keep'],
   ['the same, after another has run', { kind: 'withReplica', hasOtherRun: true, hasTimedOut: true }, 'abortHolds'],
+  ['a lone page that was stopped', { kind: 'stopped', hasTimedOut: true }, 'keep'],
+  ['the same, after another has run', { kind: 'stopped', hasOtherRun: true, hasTimedOut: true }, 'abortHolds'],
+  ['a page that was stopped briefly', { kind: 'stopped', wasAlone: false }, 'keep'],
+  ['the same, for too long', { kind: 'stopped', wasAlone: false, hasTimedOut: true }, 'abortHolds'],
+  ['a stopped page whose session another has ended', { kind: 'stopped', wasEnded: true }, 'endSession'],
 ])('the absence of %s (%o): %s', (_, differences, verdict) => {
   expect(judgeAbsence({ ...LONE, ...differences })).toBe(verdict)
 })
