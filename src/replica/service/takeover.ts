@@ -53,10 +53,13 @@ export class Takeover {
     this.#state = 'stopped'
   }
 
-  /** True if the page is visible and has no leader, unless a signaling server has the vote. */
+  /**
+   * True if the page is visible and has no established leader, unless a signaling server has the
+   * vote. A tab may also be stopped while this replica synchronizes with it.
+   */
   get #isNeeded(): boolean {
     const { role, visibility, history } = this.#parts.peer
-    const hasLeader = role.kind !== 'looking' && role.phase !== 'discovery'
+    const hasLeader = role.kind !== 'looking' && role.phase === 'broadcast'
     return this.#state !== 'stopped' && !hasLeader && !visibility.hidden && !votesAtServer(configOf(history))
   }
 

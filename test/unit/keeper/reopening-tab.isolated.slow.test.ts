@@ -17,7 +17,7 @@ afterEach(async () => {
   vi.useRealTimers()
 })
 
-/** A page's replica; `join` takes as long as the test says. */
+/** A page's replica, which needs its links: it serves once `joined` has resolved. */
 function visit(name: string, joined: Promise<void>) {
   const end = (): void => {
     tab.failure ??= new KeeperError('Closed', `${name} has ended`)
@@ -39,6 +39,7 @@ function visit(name: string, joined: Promise<void>) {
       end()
     },
     connect: async () => {
+      await joined
       if (tab.failure !== null) throw tab.failure
       return name as unknown as FramePipe
     },
@@ -175,6 +176,13 @@ test('a page that is left again while it is being restored connects when it fina
   await new Promise((resolve) => setTimeout(resolve))
   open()
   expect(await connecting).toBe('third')
+})
+
+test('a restarted replica that leads alone serves the page before it has announced itself', async () => {
+  const { tab } = visit('next', Promise.resolve())
+  const page = await interruptedPage(async () => Object.assign(tab, { join: () => new Promise(() => undefined) }))
+  page.interrupt()
+  expect(await page.backing.connect()).toBe('next')
 })
 
 test('a restored page can be closed while it waits for a replica held by a possibly frozen tab', async () => {

@@ -76,7 +76,7 @@ function pageOf(
   const options = { ...checkOpenOptions({ ensemble: 'e' }), ...(more.join ? { join: more.join } : {}) }
   const tab = new Tab(host as unknown as WorkerHost, started, options, setup, silent)
   const leave = (persisted: boolean) => tab.leave({ persisted })
-  return { tab, joined, said, leave, died, host }
+  return { tab, joined, said, leave, died, host, setup }
 }
 
 test('a page that is left while it fetches its ICE servers does not join afterwards', async () => {
@@ -117,6 +117,23 @@ test("a closing page announces the end of its session, even if a frozen tab hold
   leave(false)
   expect(said).toContain('sessionEnded')
   expect(host.left).toEqual([['0'.repeat(16), false]])
+})
+
+test('a page announces its session only after it has joined', async () => {
+  const { tab, said, setup } = pageOf(async () => [])
+  let enter = (): void => undefined
+  const entered = new Promise<void>((resolve) => {
+    enter = resolve
+  })
+  Object.assign(setup.exchange ?? {}, { enter: () => entered })
+  vi.stubGlobal('navigator', { locks: { request: (_: string, __: unknown, hold: () => Promise<void>) => hold() } })
+  void tab.join()
+  const holding = tab.holdSession('0'.repeat(16))
+  await new Promise((resolve) => setTimeout(resolve))
+  expect(said).not.toContain('sessionOpened')
+  enter()
+  await holding
+  expect(said).toContain('sessionOpened')
 })
 
 test('a closing page emits no close event to the application, which could only report errors', async () => {
