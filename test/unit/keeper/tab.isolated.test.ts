@@ -3,7 +3,7 @@ import { KeeperError } from '../../../src/base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { PageSignaling } from '../../../src/keeper/joining/page-signaling.ts'
 import { checkOpenOptions } from '../../../src/keeper/options.ts'
-import { Tab } from '../../../src/keeper/tab/tab.ts'
+import { type Stop, Tab } from '../../../src/keeper/tab/tab.ts'
 import type { WorkerHost } from '../../../src/keeper/tab/worker-host.ts'
 import type { WorkerEvent } from '../../../src/replica/service/service-api.ts'
 import { PlainSignaling } from '../../../src/signaling/plain-signaling.ts'
@@ -163,6 +163,19 @@ test('a page without data gives up if only members with another secret answer, u
   } finally {
     now.mockRestore()
   }
+})
+
+test('a replica that needs a restart while it closes reports only a failure of its storage', async () => {
+  const outcome = async (stop: Stop) => {
+    const { tab, died } = pageOf(async () => [])
+    const closing = tab.close()
+    tab.restart(stop)
+    await closing
+    return died.map(({ code }) => code)
+  }
+  expect(await outcome({ kind: 'otherLogNeeded', error: new KeeperError('Closed') })).toEqual([])
+  expect(await outcome({ kind: 'failed', error: new KeeperError('WorkerFailed') })).toEqual([])
+  expect(await outcome({ kind: 'failed', error: new KeeperError('StorageFailed') })).toEqual(['StorageFailed'])
 })
 
 test('a worker whose lock becomes free has failed, unless it released the lock while closing', async () => {
