@@ -64,6 +64,8 @@ export interface PendingCall {
    * such a read is sent only while few other requests are in flight.
    */
   readonly suspect: boolean
+  /** Gets the reply first, also after the call was aborted. It may throw a DecodeError. */
+  onreply: ((err: number, body: Uint8Array) => void) | null
   /** Must be called each time the request is sent. */
   sent(): void
   /**
@@ -110,6 +112,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
   #resolve!: (value: T) => void
   #reject!: (error: KeeperError) => void
   number = 0
+  onreply: PendingCall['onreply'] = null
   #done = false
   /** How often the request was sent. */
   #sent = 0
@@ -154,6 +157,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
   }
 
   reply(err: number, body: Uint8Array): void {
+    this.onreply?.(err, body)
     if (this.#done) return
     let value: T
     try {

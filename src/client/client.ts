@@ -152,6 +152,28 @@ export class Client implements ZnodeClient {
     return !this.#requests.owned.isEmpty
   }
 
+  /** Sends no later call over the current connection until `release`. */
+  holdBack(): void {
+    this.#session.holdBack()
+  }
+
+  /** Ends `holdBack`. */
+  release(): void {
+    this.#session.release()
+  }
+
+  /**
+   * Sends a write without effect, ahead of the calls that are held back. The client must be
+   * connected. Unlike a `sync`, a write fails once the leader has decided to end the session, and
+   * otherwise restarts its timeout.
+   */
+  probe(): Promise<void> {
+    const request = { kind: 'multi', ops: multiOps([{ op: 'check', path: '/' }], this.#chroot, undefined) } as const
+    const call = this.#requests.prepare(request, { write: true, read: () => undefined })
+    this.#session.submitAhead(call)
+    return call.promise
+  }
+
   /** Gives up a session that is known to have ended, as soon as it has no connection. */
   sessionEnded(): void {
     if (this.state === 'suspended') this.#session.finish('SessionExpired', 'the session is over')

@@ -1,18 +1,22 @@
 // Tracks the ephemeral nodes by which a session may exclude others, such as those of its locks. A
-// write of a session that ended with such a node must not be repeated in the next session.
+// write of a session that ended with such a node must not continue in the next session.
 import { ERROR_CODES } from '../base/errors.ts'
 import type { MultiOp, MultiResult } from '../jute/multi.ts'
 import { CREATE_FLAGS } from '../jute/opcodes.ts'
-import type { Request } from '../jute/protocol.ts'
-import type { ResponseKind } from '../jute/responses.ts'
+import { decodeResponse, type Request } from '../jute/protocol.ts'
 import type { ZnodeClient } from './api.ts'
-import { type AskTerms, failure } from './call.ts'
+import type { PendingCall } from './call.ts'
 
 /**
  * The library's ephemeral nodes that grant the application nothing: the marks of writes, the timers
- * of leases, and the bookkeeping of task queues and files. Every other node counts.
+ * of leases, and the bookkeeping of task queues and files.
  */
 const BOOKKEEPING = /^\/tk\/(?:marks|leases|q|job-writers|guests|dispatchers|files|holders|fetchers)\//
+/**
+ * The nodes that count only if their recipe claims them, because they may be mere requests or have
+ * random names. Every other ephemeral node counts as soon as its request is sent.
+ */
+const CLAIMABLE = /^\/tk\/(?:locks|semaphores|elections|shares|takers|barriers|groups|partitions|services)\//
 /** Nodes that another session deletes stay in the set, so its size needs a limit. */
 const PATHS_MAX = 10_000
 
@@ -22,49 +26,59 @@ export const ownedNodes: WeakMap<ZnodeClient, OwnedNodes> = new WeakMap()
 function createsOwned(op: Request | MultiOp): boolean {
   if (op.kind !== 'create' && op.kind !== 'create2') return false
   const isEphemeral = op.flags === CREATE_FLAGS.ephemeral || op.flags === CREATE_FLAGS.ephemeralSequential
-  return isEphemeral && !BOOKKEEPING.test(op.path)
+  return isEphemeral && !BOOKKEEPING.test(op.path) && !CLAIMABLE.test(op.path)
 }
 
-/** A node counts from the request that creates it until the reply that confirms its deletion. */
+/**
+ * A node counts until a reply confirms its deletion. So a hold still counts if its signal has
+ * aborted on waking, and its callback has returned and left a write behind.
+ */
 export class OwnedNodes {
   readonly #paths = new Set<string>()
-  /** The requests that may have created nodes which are not in `#paths`. */
-  #uncertain = 0
+  /** The calls that create nodes and have no reply. Those that were sent may have been applied. */
+  readonly #creating = new Set<PendingCall>()
+  /** True if there may be nodes whose paths are not recorded. */
+  #hasOthers = false
 
   get isEmpty(): boolean {
-    return this.#paths.size === 0 && this.#uncertain === 0
+    return this.#paths.size === 0 && !this.#hasOthers && ![...this.#creating].some((call) => call.uncertain)
   }
 
-  /**
-   * Stops counting a node that excludes no other page, such as that of a member with a random id.
-   */
-  ignore(path: string): void {
+  /** Counts an existing node of this session, unless it is the library's bookkeeping. */
+  claim(path: string): void {
+    if (BOOKKEEPING.test(path)) return
+    if (this.#paths.size < PATHS_MAX) this.#paths.add(path)
+    else this.#hasOthers = true
+  }
+
+  /** Stops counting a node that still exists, but no longer grants the application anything. */
+  disclaim(path: string): void {
     this.#paths.delete(path)
   }
 
-  /** Returns terms that also record what the request's reply says about owned nodes. */
-  track<K extends ResponseKind, T>(request: Request, terms: AskTerms<K, T>): AskTerms<K, T> {
-    if (terms.write !== true) return terms
+  /** Records what the call's reply says about owned nodes, even if its caller has given up. */
+  track(request: Request, call: PendingCall): void {
+    if (!call.write) return
     const ops: readonly (Request | MultiOp)[] = request.kind === 'multi' ? request.ops : [request]
-    const creates = ops.some(createsOwned) ? 1 : 0
-    if (creates === 0 && (this.isEmpty || !ops.some((op) => op.kind === 'delete' && !BOOKKEEPING.test(op.path))))
-      return terms
-    this.#uncertain += creates
-    return {
-      ...terms,
-      read: (response) => {
-        this.#uncertain -= creates
+    if (ops.some(createsOwned)) this.#addCreating(call)
+    else if (!ops.some((op) => op.kind === 'delete' && !BOOKKEEPING.test(op.path))) return
+    call.onreply = (err, body) => {
+      // With `ConnectionLoss`, the server does not know the outcome either.
+      if (err === ERROR_CODES.ConnectionLoss) return
+      if (err === 0) {
+        const response = decodeResponse(body, call.kind)
         this.#applied(ops, request.kind === 'multi' ? (response as MultiResponse).results : [response as Result])
-        return terms.read(response)
-      },
-      refused: (err) => {
-        // With `ConnectionLoss`, the server does not know the outcome either.
-        if (err !== ERROR_CODES.ConnectionLoss) this.#uncertain -= creates
-        if (err === ERROR_CODES.NoNode && request.kind === 'delete') this.#paths.delete(request.path)
-        if (terms.refused === undefined) throw failure(err, terms.path)
-        return terms.refused(err)
-      },
+      } else if (err === ERROR_CODES.NoNode && request.kind === 'delete') this.#paths.delete(request.path)
+      this.#creating.delete(call)
     }
+  }
+
+  #addCreating(call: PendingCall): void {
+    if (this.#creating.size >= PATHS_MAX) {
+      this.#hasOthers ||= [...this.#creating].some((one) => one.uncertain || !one.done)
+      this.#creating.clear()
+    }
+    this.#creating.add(call)
   }
 
   #applied(ops: readonly (Request | MultiOp)[], results: readonly (Result | undefined)[]): void {
@@ -74,8 +88,8 @@ export class OwnedNodes {
       if (!createsOwned(op)) continue
       // Only the result has the name of a sequential node.
       const path = results[at]?.path
-      if (path === undefined || this.#paths.size >= PATHS_MAX) this.#uncertain++
-      else this.#paths.add(path)
+      if (path === undefined) this.#hasOthers = true
+      else this.claim(path)
     }
   }
 }

@@ -44,6 +44,8 @@ export class Requests {
       const size = `the request has ${packet.length} bytes, ${LIMITS.packetBytesMax} are allowed`
       throw new KeeperError('TooLarge', path === undefined ? size : `${path}: ${size}`, { path })
     }
-    return new Call(packet, request, this.owned.track(request, terms))
+    const call = new Call(packet, request, terms)
+    this.owned.track(request, call)
+    return call
   }
 }

@@ -107,6 +107,8 @@ export class Session {
   #connection: Connection | null = null
   /** The calls that wait to be sent or resent, in order. */
   #waiting: PendingCall[] = []
+  /** The calls since `holdBack`, in order. Null while calls are not held back. */
+  #held: PendingCall[] | null = null
   /** Passes reads to this page's own replica while there is no connection. */
   readonly #offline: ReturnType<MakeOfflineReads> | undefined
   /** True while a flush is scheduled. */
@@ -210,12 +212,35 @@ export class Session {
   submit(call: PendingCall): void {
     if (this.#end !== null) this.#endCall(call, this.#end.code, this.#end.reason)
     else if (this.#closing) call.fail('Closed', 'the client is closing')
+    else if (this.#held !== null) this.#held.push(call)
     else {
       this.#waiting.push(call)
       if (!this.#isAway) return this.#flushSoon()
       this.#offline?.add(call)
       if (this.#state === 'connecting') this.#terms.clock.after(this.#timeout, () => this.#giveUp(call))
     }
+  }
+
+  /**
+   * Sends no later call over this connection until `release`. If the session turns out to have
+   * ended, these calls are then known not to have been applied.
+   */
+  holdBack(): void {
+    if (this.#state === 'connected') this.#held ??= []
+  }
+
+  /** Like `submit` while there is a connection, but for a call that must not be held back. */
+  submitAhead(call: PendingCall): void {
+    this.#waiting.push(call)
+    this.#flushSoon()
+  }
+
+  /** Ends `holdBack`. */
+  release(): void {
+    if (this.#held === null) return
+    this.#waiting = [...this.#waiting, ...this.#held]
+    this.#held = null
+    this.#flushSoon()
   }
 
   /**
@@ -248,6 +273,7 @@ export class Session {
   authenticate(scheme: string, auth: Uint8Array): Promise<void> {
     if (this.#end !== null) return Promise.reject(new KeeperError(this.#end.code, this.#end.reason))
     // Send earlier calls first, because the new credentials must not apply to them.
+    this.release()
     this.#fillFrame()
     const { packet, answered } = this.#credentials.add(scheme, auth)
     if (this.#connection !== null && this.#state === 'connected') {
@@ -268,6 +294,7 @@ export class Session {
       this.finish('Closed', reason)
       return
     }
+    this.release()
     this.#waiting.push(closeCall)
     this.#fillFrame()
     this.#connection.flush()
@@ -284,6 +311,7 @@ export class Session {
    */
   finish(code: FailureCode, reason: string): void {
     if (this.#end !== null) return
+    this.release()
     this.#end = { code, reason }
     this.#state = code === 'Closed' ? 'closed' : 'lost'
     this.#reconnect.stop()
@@ -448,6 +476,7 @@ export class Session {
    */
   #lost(reason: string, repeatable: readonly PendingCall[]): void {
     this.#connection = null
+    this.release()
     if (this.#end !== null || this.#closing) {
       const { code, reason: why } = this.#end ?? { code: 'ConnectionLoss', reason }
       for (const call of [...repeatable, ...this.#waiting]) call.fail(code, why)

@@ -4,6 +4,7 @@
 // restart it in the next.
 import type { Zxid } from '../base/zxid.ts'
 import type { ZnodeClient } from '../client/api.ts'
+import { inKnownSession } from './after-stop.ts'
 import type { RecipeContext } from './context.ts'
 import { untilChange, type Watch } from './node-change.ts'
 import { sessionEnd, sessionIsOver } from './retry.ts'
@@ -13,13 +14,6 @@ import { sessionEnd, sessionIsOver } from './retry.ts'
  * rejects when that session ends, instead of continuing in the next one.
  */
 export const pinSession = <C extends RecipeContext>(context: C): C => ({ ...context, renewed: undefined })
-
-/**
- * Returns the context for a write that the application awaits. With the option `offline`, such a
- * write rejects with its session, because the next one may be days away.
- */
-export const forWrite = <C extends RecipeContext>(context: C): C =>
-  context.readsOffline ? pinSession(context) : context
 
 /**
  * Returns the context for work that only reads and watches. With the option `offline`, it restarts
@@ -59,6 +53,19 @@ export async function acrossSessions<C extends RecipeContext, T>(
       await untilNextSession(context, session, error, signal)
     }
   }
+}
+
+/**
+ * Like `acrossSessions`, for an idempotent write that the application awaits. With the option
+ * `offline`, such a write rejects with its session, because the next one may be days away.
+ */
+export function writeAcrossSessions<C extends RecipeContext, T>(
+  context: C,
+  work: (session: C) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  if (!context.readsOffline) return acrossSessions(context, work, signal)
+  return inKnownSession(context, 'other', () => work(pinSession(context)), signal)
 }
 
 /**

@@ -13,8 +13,9 @@ import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { abortError } from '../client/abort.ts'
-import type { Op } from '../client/api.ts'
+import type { Op, ZnodeClient } from '../client/api.ts'
 import { pinSession } from './across-sessions.ts'
+import { inKnownSession, repeatable } from './after-stop.ts'
 import { checkWhole } from './arguments.ts'
 import { startInTurn } from './call-order.ts'
 import { nonce, type RecipeContext } from './context.ts'
@@ -53,14 +54,20 @@ export class Barrier extends Opaque {
 
   /** Closes the barrier. Idempotent. */
   async close(): Promise<void> {
-    const { client } = this.#context
-    await startInTurn(this.#context, this.#path, () => ensureNode(client, this.#path))
+    await this.#change(ensureNode)
   }
 
   /** Opens the barrier, which releases all waiting pages. Idempotent. */
   open(): Promise<void> {
-    const { client } = this.#context
-    return startInTurn(this.#context, this.#path, () => deleteNode(client, this.#path))
+    return this.#change(deleteNode)
+  }
+
+  #change(write: (client: ZnodeClient, path: string) => Promise<void>): Promise<void> {
+    const change = (): Promise<void> => {
+      const { client } = this.#context
+      return startInTurn(this.#context, this.#path, () => write(client, this.#path))
+    }
+    return repeatable(this.#context, change, 'write')
   }
 
   /**
@@ -69,22 +76,23 @@ export class Barrier extends Opaque {
    * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired` or `Closed`.
    */
   async wait(options: WaitOptions = {}): Promise<void> {
-    const session = pinSession(this.#context)
-    const { client, clock } = session
-    using wait = waitSignal(clock, options)
+    using wait = waitSignal(this.#context.clock, options)
     wait.signal.throwIfAborted()
     // The creation zxid of the gate that this wait saw first. A different one means that the
     // barrier was opened and closed again in between.
     let closedAt: Zxid | null = null
-    const isOpen = async (watch: Watch): Promise<boolean> => {
+    const isOpen = async (session: RecipeContext, watch: Watch): Promise<boolean> => {
       // The read must not overtake this session's earlier calls of `close` and `open`. Later calls
       // need not wait for its reply, so the turn ends when it is sent.
-      const send = async () => ({ reply: dataOrNull(client, this.#path, { watch }) })
+      const send = async () => ({ reply: dataOrNull(session.client, this.#path, { watch }) })
       const node = await (await startInTurn(session, this.#path, send)).reply
       closedAt ??= node?.stat.czxid ?? null
       return node === null || node.stat.czxid !== closedAt
     }
-    await untilTrue(client, isOpen, wait.signal)
+    await repeatable(this.#context, () => {
+      const session = pinSession(this.#context)
+      return untilTrue(session.client, (watch) => isOpen(session, watch), wait.signal)
+    })
   }
 }
 
@@ -130,17 +138,23 @@ export class DoubleBarrier extends Opaque {
    * then removed from the round.
    */
   async enter(options: WaitOptions = {}): Promise<Attendance> {
+    using wait = waitSignal(this.#context.clock, options)
+    wait.signal.throwIfAborted()
     // Pin the session, because the page participates through an ephemeral node.
-    return new DoubleBarrier(pinSession(this.#context), this.#name, this.#members).#enter(options)
+    const enter = () => new DoubleBarrier(pinSession(this.#context), this.#name, this.#members).#enter(wait.signal)
+    const { round, own } = await inKnownSession(this.#context, 'other', enter, wait.signal)
+    const leave = async (leaving: WaitOptions = {}): Promise<void> => {
+      using limit = waitSignal(this.#context.clock, leaving)
+      await repeatable(this.#context, () => this.#leave(round, own, limit.signal))
+    }
+    return { round: numberOf(round), leave }
   }
 
-  async #enter(options: WaitOptions): Promise<Attendance> {
-    const { client, clock } = this.#context
-    using wait = waitSignal(clock, options)
-    wait.signal.throwIfAborted()
+  /** Resolves with the paths of the round that has admitted this page, and of its node there. */
+  async #enter(signal: AbortSignal): Promise<{ readonly round: string; readonly own: string }> {
+    const { client } = this.#context
     for (;;) {
-      // `round` is the path of the round's node, and `own` that of this page's node in it.
-      const { round, own } = await this.#join(wait.signal)
+      const { round, own } = await this.#join(signal)
       let isAdmitted = false
       // `#begin` writes into the round's node, so its version shows whether the round has begun.
       const hasBegun = async (watch: Watch): Promise<boolean> => {
@@ -149,11 +163,11 @@ export class DoubleBarrier extends Opaque {
         return stat.version > 0
       }
       try {
-        await this.#begin(round, wait.signal)
-        await untilTrue(client, hasBegun, wait.signal)
-        if (isAdmitted) return { round: numberOf(round), leave: (leaving = {}) => this.#leave(round, own, leaving) }
+        await this.#begin(round, signal)
+        await untilTrue(client, hasBegun, signal)
+        if (isAdmitted) return { round, own }
         // The round began without this page, so try the next one.
-        await deleteEphemeral(client, own, wait.signal)
+        await deleteEphemeral(client, own, signal)
       } catch (error) {
         deleteEphemeral(client, own).catch(swallow())
         throw error
@@ -255,20 +269,19 @@ export class DoubleBarrier extends Opaque {
    * deletes its node, and watches the first one. So a page that leaves wakes at most one other, and
    * only the final deletion wakes them all. Curator and ZooKeeper's recipe do the same.
    */
-  async #leave(round: string, own: string, options: WaitOptions): Promise<void> {
-    const { client, clock } = this.#context
-    using wait = waitSignal(clock, options)
+  async #leave(round: string, own: string, signal: AbortSignal): Promise<void> {
+    const { client } = this.#context
     try {
       for (;;) {
-        const entered = [...(await childrenOf(client, round, wait.signal))].sort().map((name) => `${round}/${name}`)
+        const entered = [...(await childrenOf(client, round, signal))].sort().map((name) => `${round}/${name}`)
         const others = entered.filter((path) => path !== own)
         const [first] = entered
         const last = others.at(-1)
         if (first === undefined || last === undefined) break
-        if (first !== own) await deleteEphemeral(client, own, wait.signal)
-        await untilGone(client, first === own ? last : first, wait.signal)
+        if (first !== own) await deleteEphemeral(client, own, signal)
+        await untilGone(client, first === own ? last : first, signal)
       }
-      await deleteEphemeral(client, own, wait.signal)
+      await deleteEphemeral(client, own, signal)
     } catch (error) {
       deleteEphemeral(client, own).catch(swallow())
       throw error

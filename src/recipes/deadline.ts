@@ -48,16 +48,19 @@ export function waitSignal(
   return { signal: controller.signal, [Symbol.dispose]: stop }
 }
 
+/** The wait of a request for a lock or permits. See `requestSignal`. */
+export interface RequestWait extends Disposable {
+  readonly signal: AbortSignal
+  readonly isImmediate: boolean
+}
+
 /**
  * Like `waitSignal`, for a request for a lock or permits. Even a free lock takes a round trip. So
  * with a connection, a timeout of 0 means that the request must not wait for other requests
  * (`isImmediate`). It then times out only if the connection breaks, or is silent for a session
  * timeout.
  */
-export function requestSignal(
-  { client, clock }: RecipeContext,
-  { signal, timeout }: WaitOptions,
-): { readonly signal: AbortSignal; readonly isImmediate: boolean; [Symbol.dispose](): void } {
+export function requestSignal({ client, clock }: RecipeContext, { signal, timeout }: WaitOptions): RequestWait {
   const isImmediate = isAmount(timeout, 0, 0) && client.state === 'connected'
   const controller = new AbortController()
   const limit = isImmediate ? client.sessionTimeout : timeout

@@ -5,7 +5,7 @@ import type { Op, ZnodeClient } from '../client/api.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import { nonce, type RecipeContext } from './context.ts'
 import { dataOrNull, ensureNode } from './nodes.ts'
-import { settleOutcome, untilAnswered } from './retry.ts'
+import { rethrowAsUncertain, settleOutcome, untilAnswered } from './retry.ts'
 
 const MARKS_ROOT = '/tk/marks'
 
@@ -69,12 +69,12 @@ class Mark {
 
   async commit(ops: readonly Op[], signal?: AbortSignal): Promise<Zxid> {
     const serial = String(++this.#serial)
-    for (;;) {
+    for (let isRetry = false; ; isRetry = true) {
       // An earlier attempt has an unknown outcome. `settleOutcome` is a `sync`, after which the
       // mark shows whether that attempt was applied.
       if (this.#exists === null) {
-        await settleOutcome(this.#client, this.#path, signal)
-        const mark = await this.#read(signal)
+        const reading = settleOutcome(this.#client, this.#path, signal).then(() => this.#read(signal))
+        const mark = await (isRetry ? reading.catch(rethrowAsUncertain) : reading)
         this.#exists = mark !== null
         if (mark?.serial === serial) return mark.zxid
       }
@@ -90,7 +90,7 @@ class Mark {
         this.#exists = true
         if (first?.op === 'setData') return first.stat.mzxid
         // The result of a `create` has no stat, so read the zxid from the new node.
-        return (await this.#read(signal))?.zxid ?? this.#client.lastZxid
+        return (await this.#read(signal).catch(rethrowAsUncertain))?.zxid ?? this.#client.lastZxid
       } catch (error) {
         if (hasCode(error, 'ConnectionLoss')) continue
         // The transaction was refused, so the mark is unchanged.

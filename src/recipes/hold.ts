@@ -5,6 +5,7 @@ import type { Zxid } from '../base/zxid.ts'
 import { unlessAborted } from '../client/abort.ts'
 import type { CallOptions, Op, Stat, WatchEvent, ZnodeClient } from '../client/api.ts'
 import { holdDeadlines } from '../client/hold-deadline.ts'
+import { ownedNodes } from '../client/owned-nodes.ts'
 import type { RecipeContext } from './context.ts'
 import type { LockMode } from './lock-queue.ts'
 import { deleteEphemeral } from './nodes.ts'
@@ -215,6 +216,7 @@ export async function openHold(
     { signal: end.signal },
   )
   lastUsed.set(client, confirmation)
+  ownedNodes.get(client)?.claim(path)
   deadline?.add(() => lose('suspended'), end.signal, age())
   let released: Promise<void> | null = null
   const release = (): Promise<void> => {

@@ -10,6 +10,7 @@ import { hasCode } from '../base/errors.ts'
 import type { Op, Stat } from '../client/api.ts'
 import { refuse } from '../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
+import { inKnownSession } from './after-stop.ts'
 import { checkWhole, WAIT } from './arguments.ts'
 import { nonce, type RecipeContext } from './context.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
@@ -106,12 +107,23 @@ export class LeaseRecipe implements Leases {
   async #obtain(name: string, duration: number, options: LeaseOptions, state: LeaseState): Promise<Lease | null> {
     checkWhole(duration, 'duration', 1)
     const path = `${LEASES_ROOT}/${toNodeName('name', name)}`
-    const { client, clock, random } = this.#context
+    const { clock, random } = this.#context
     const { holder = nonce(random), timeout, signal: given } = checkOptions(options, LEASE_OPTIONS)
     if (typeof holder !== 'string') throw refuse('holder', 'must be a text')
     const terms: Terms = { holder, duration }
     using wait = waitSignal(clock, { signal: given, timeout })
     const { signal } = wait
+    return await inKnownSession(this.#context, 'other', () => this.#take({ name, path }, terms, state, signal), signal)
+  }
+
+  async #take(
+    { name, path }: { readonly name: string; readonly path: string },
+    terms: Terms,
+    state: LeaseState,
+    signal: AbortSignal,
+  ): Promise<Lease | null> {
+    const { client } = this.#context
+    const { holder, duration } = terms
     await ensureNode(client, LEASES_ROOT, 'persistent', signal)
     for (;;) {
       // This empty write returns the leader's time as its `mtime`. It also ensures that the
@@ -163,7 +175,8 @@ export class LeaseRecipe implements Leases {
         try {
           // Empty the node instead of deleting it, so that its version keeps increasing. Otherwise
           // the guard of an old lease could match again.
-          await this.#writer.commit([{ op: 'setData', path, data: null, version: state.version }])
+          const empty = () => this.#writer.commit([{ op: 'setData', path, data: null, version: state.version }])
+          await inKnownSession(this.#context, 'other', empty)
         } catch (error) {
           if (!hasCode(error, 'BadVersion')) throw error
         }

@@ -10,8 +10,8 @@ import { jsonable } from '../base/jsonable.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { CallOptions, Data, NodeBytes, WatchNotice, ZnodeClient } from '../client/api.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
-import { ownedNodes } from '../client/owned-nodes.ts'
 import { acrossSessions, eventsAcrossSessions, untilSessionEnds } from './across-sessions.ts'
+import { inKnownSession, repeatable } from './after-stop.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
 import { nonce, type RecipeContext } from './context.ts'
 import { NamedEphemeral, writeOwn } from './named-ephemeral.ts'
@@ -23,6 +23,13 @@ import { WakeSignal } from './wake-signal.ts'
 export const GROUPS_ROOT = '/tk/groups'
 
 const JOIN_OPTIONS: WrongNames<{ id?: string }> = { id: 'name memberId' }
+
+/** A member's id and path. `nodeOf` returns its node in one session, without creating it. */
+interface Place {
+  readonly id: string
+  readonly path: string
+  readonly nodeOf: (client: ZnodeClient) => NamedEphemeral
+}
 
 /** A member of a {@link Group}. */
 export interface Member {
@@ -93,9 +100,15 @@ export class Group extends Opaque {
   async join(data: Data = null, options: { readonly id?: string } = {}): Promise<Membership> {
     const id = checkOptions(options, JOIN_OPTIONS).id ?? nonce(this.#context.random)
     const path = `${this.#path}/${toNodeName('id', id)}`
+    const isExclusive = options.id !== undefined
+    const nodeOf = (client: ZnodeClient) => new NamedEphemeral(client, path, { parentMode: 'container', isExclusive })
+    return inKnownSession(this.#context, 'other', () => this.#join({ id, path, nodeOf }, data))
+  }
+
+  async #join(place: Place, data: Data): Promise<Membership> {
+    const { id, path } = place
     const { client } = this.#context
-    // `'container'` is the mode of the group's node, if that has to be created.
-    const node = new NamedEphemeral(client, path, 'container')
+    const node = place.nodeOf(client)
     const isCreated = await node.create(data).catch((error: unknown) => {
       // Not awaited: there may be no connection.
       node.release().catch(swallow())
@@ -105,20 +118,14 @@ export class Group extends Opaque {
       await node.release()
       throw new KeeperError('NodeExists', `another session has the id ${id}: ${path}`, { path })
     }
-    return this.#keep({ id, isRandom: options.id === undefined }, path, data, node, client)
+    return this.#keep(place, data, node, client)
   }
 
   /**
    * Returns the Membership for a node that was just created, and recreates the node in each later
    * session.
    */
-  #keep(
-    { id, isRandom }: { readonly id: string; readonly isRandom: boolean },
-    path: string,
-    data: Data,
-    firstNode: NamedEphemeral,
-    firstClient: ZnodeClient,
-  ): Membership {
+  #keep({ id, path, nodeOf }: Place, data: Data, firstNode: NamedEphemeral, firstClient: ZnodeClient): Membership {
     let current = data
     let node = firstNode
     /** The client in whose session the node was created last. */
@@ -129,12 +136,10 @@ export class Group extends Opaque {
     // node of this page's previous session may still exist.
     const stay = async ({ client }: RecipeContext): Promise<void> => {
       if (client !== createdBy) {
-        node = new NamedEphemeral(client, path, 'container')
+        node = nodeOf(client)
         await node.createWhenFree(() => current, stop.signal)
         createdBy = client
       }
-      // An id that the application has chosen may serve as a lock, but a random one cannot.
-      if (isRandom) ownedNodes.get(client)?.ignore(path)
       await untilSessionEnds(client, stop.signal)
     }
     acrossSessions(this.#context, stay, stop.signal).catch((error: unknown) => {
@@ -163,8 +168,11 @@ export class Group extends Opaque {
    * Resolves with all members as the connected replica sees them, sorted by their URL-encoded ids.
    */
   async members(options: CallOptions = {}): Promise<readonly Member[]> {
-    const { client } = this.#context
     checkWait(options, SIGNAL)
+    return repeatable(this.#context, () => this.#members(this.#context.client, options))
+  }
+
+  async #members(client: ZnodeClient, options: CallOptions): Promise<readonly Member[]> {
     const names = await childrenOf(client, this.#path, options.signal)
     const read = (name: string) => (call: CallOptions) => dataOrNull(client, `${this.#path}/${name}`, call)
     const nodes = await Promise.all(names.map((name) => untilAnswered(client, read(name), options.signal)))

@@ -7,6 +7,7 @@ import { NO_SESSION } from '../base/ids.ts'
 import { parentOf } from '../base/paths.ts'
 import type { CreateMode, Data, ZnodeClient } from '../client/api.ts'
 import { warn } from '../client/known-options.ts'
+import { ownedNodes } from '../client/owned-nodes.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import { untilGone } from './node-change.ts'
 import { dataOrNull, ensureNode } from './nodes.ts'
@@ -16,8 +17,17 @@ import { sessionIsOver, settleOutcome, untilAnswered } from './retry.ts'
 interface Shared {
   /** The number of objects that have not released the node. */
   users: number
+  /** How many of them are exclusive. */
+  exclusiveUsers: number
   /** Serializes the creation and the release of the node. */
   readonly mutex: AsyncMutex
+}
+
+interface NodeTerms {
+  /** The mode with which a missing parent is created. The default is `persistent`. */
+  readonly parentMode?: CreateMode
+  /** True if the application has chosen the name, so that the node may serve as a lock. */
+  readonly isExclusive: boolean
 }
 
 const sharedNodes = new WeakMap<ZnodeClient, Map<string, Shared>>()
@@ -25,7 +35,7 @@ const sharedNodes = new WeakMap<ZnodeClient, Map<string, Shared>>()
 function sharedAt(client: ZnodeClient, path: string): Shared {
   const paths = sharedNodes.get(client) ?? new Map<string, Shared>()
   sharedNodes.set(client, paths)
-  const shared = paths.get(path) ?? { users: 0, mutex: new AsyncMutex() }
+  const shared = paths.get(path) ?? { users: 0, exclusiveUsers: 0, mutex: new AsyncMutex() }
   paths.set(path, shared)
   return shared
 }
@@ -43,19 +53,21 @@ function sharedAt(client: ZnodeClient, path: string): Shared {
 export class NamedEphemeral {
   readonly #client: ZnodeClient
   readonly #path: string
-  /** The mode with which a missing parent is created. */
   readonly #parentMode: CreateMode
+  readonly #isExclusive: boolean
   readonly #shared: Shared
   /** True if the node may have been created, although no reply has confirmed it. */
   #isUncertain = false
   #released: Promise<void> | null = null
 
-  constructor(client: ZnodeClient, path: string, parentMode: CreateMode = 'persistent') {
+  constructor(client: ZnodeClient, path: string, { parentMode = 'persistent', isExclusive }: NodeTerms) {
     this.#client = client
     this.#path = path
     this.#parentMode = parentMode
+    this.#isExclusive = isExclusive
     this.#shared = sharedAt(client, path)
     this.#shared.users++
+    if (isExclusive) this.#shared.exclusiveUsers++
   }
 
   /**
@@ -90,6 +102,7 @@ export class NamedEphemeral {
         if (owner !== null && (await writeOwn(client, this.#path, data, signal))) break
       }
       this.#isUncertain = false
+      if (this.#isExclusive) ownedNodes.get(client)?.claim(this.#path)
       return true
     }, signal)
   }
@@ -126,8 +139,12 @@ export class NamedEphemeral {
 
   #release(): Promise<void> {
     this.#shared.users--
+    if (this.#isExclusive) this.#shared.exclusiveUsers--
     return this.#shared.mutex.run(async () => {
-      if (this.#shared.users > 0) return
+      if (this.#shared.users > 0) {
+        if (this.#shared.exclusiveUsers === 0) ownedNodes.get(this.#client)?.disclaim(this.#path)
+        return
+      }
       if (this.#isUncertain) await settleOutcome(this.#client, this.#path).catch(swallow())
       await deleteOwn(this.#client, this.#path)
       if (this.#shared.users === 0) sharedNodes.get(this.#client)?.delete(this.#path)

@@ -7,6 +7,7 @@ import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import type { Data } from '../client/api.ts'
 import { acrossSessions, pinSession } from './across-sessions.ts'
+import { inKnownSession } from './after-stop.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
 import type { RecipeContext } from './context.ts'
 import { NamedEphemeral, writeOwn } from './named-ephemeral.ts'
@@ -42,14 +43,26 @@ export interface Presence extends AsyncDisposable {
  * waits until that node is gone. It does not take that node over, because the node would disappear
  * with its session. If the node at the path is persistent, the call logs a warning and waits until
  * a client deletes it.
+ *
+ * `isExclusive` is false for a random path, for which no other page competes.
  */
 export async function keepPresent(
   context: RecipeContext,
   path: string,
   data: Data,
   options: { readonly signal?: AbortSignal } = {},
+  { isExclusive = true }: { readonly isExclusive?: boolean } = {},
 ): Promise<Presence> {
-  checkWait(options, SIGNAL)
+  const { signal } = checkWait(options, SIGNAL)
+  return inKnownSession(context, 'other', () => maintain(context, path, data, { signal, isExclusive }), signal)
+}
+
+async function maintain(
+  context: RecipeContext,
+  path: string,
+  data: Data,
+  options: { readonly signal: AbortSignal | undefined; readonly isExclusive: boolean },
+): Promise<Presence> {
   const stop = new AbortController()
   const leave = (): void => stop.abort(options.signal && abortError(options.signal))
   options.signal?.addEventListener('abort', leave, { signal: stop.signal })
@@ -58,12 +71,12 @@ export async function keepPresent(
   let current = data
   // `session.client` is fixed to the session that is live now. A later session has another client.
   const session = pinSession(context)
-  let node = new NamedEphemeral(session.client, path)
+  let node = new NamedEphemeral(session.client, path, options)
   // Runs once in each session: creates the node if the session is new, then watches it and
   // recreates it whenever it is gone.
   const keep = async ({ client }: RecipeContext): Promise<void> => {
     if (client !== session.client) {
-      node = new NamedEphemeral(client, path)
+      node = new NamedEphemeral(client, path, options)
       await node.createWhenFree(() => current, stop.signal)
     }
     while (!stop.signal.aborted) {

@@ -8,6 +8,15 @@ import type { CallOptions, ZnodeClient } from '../client/api.ts'
  */
 export const sessionIsOver = (error: unknown): boolean => hasCode(error, 'SessionExpired', 'Closed', 'AuthFailed')
 
+/**
+ * Rethrows the error of a step that follows a write which may have been applied. If the session has
+ * ended, the step's own outcome `not-applied` would be wrong for the whole call.
+ */
+export function rethrowAsUncertain(error: unknown): never {
+  if (!hasCode(error, 'SessionExpired', 'Closed') || error.outcome === 'unknown') throw error
+  throw new KeeperError(error.code, error.message, { path: error.path, outcome: 'unknown', cause: error })
+}
+
 /** Returns the error for a client whose session has ended, or null while the session is alive. */
 export function sessionEnd({ state }: Pick<ZnodeClient, 'state'>): KeeperError | null {
   if (state === 'lost') return new KeeperError('SessionExpired')

@@ -136,7 +136,8 @@ export class Services extends Opaque {
     const end = functions.size === 0 ? null : (await this.#calls()).offer(`${service}/${id}`, functions)
     try {
       // `keepPresent` creates the ephemeral node, and recreates it in each later session.
-      const presence = await keepPresent(this.#context, path, data, signal === undefined ? {} : { signal })
+      const terms = { isExclusive: given !== undefined }
+      const presence = await keepPresent(this.#context, path, data, signal === undefined ? {} : { signal }, terms)
       if (end !== null) presence.signal.addEventListener('abort', end, { once: true })
       return presence
     } catch (error) {

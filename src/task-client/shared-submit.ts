@@ -3,7 +3,7 @@
 import { hasCode } from '../base/errors.ts'
 import type { Op } from '../client/api.ts'
 import { readNodes } from '../recipes/nodes.ts'
-import { settleOutcome, untilAnswered } from '../recipes/retry.ts'
+import { rethrowAsUncertain, settleOutcome, untilAnswered } from '../recipes/retry.ts'
 import { needBuckets, readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
@@ -80,7 +80,7 @@ export async function commitShares(
     if (ops.length > 0) await client.multi(ops)
     return true
   } catch (error) {
-    if (hasCode(error, 'ConnectionLoss')) await settleOutcome(client, paths.root)
+    if (hasCode(error, 'ConnectionLoss')) await settleOutcome(client, paths.root).catch(rethrowAsUncertain)
     else if (failedOp(error) === null && !hasCode(error, 'QuotaExceeded', 'TooLarge')) throw error
   }
   // One task of ours shows that the whole transaction was applied, and only its reply was lost.

@@ -11,7 +11,6 @@ import type { GuestLinkInfo, GuestTerms } from '../../task-model/guest-types.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import type { KeeperParts } from '../open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, checkServer, warnOfUnused } from '../options.ts'
-import { claim, withOrigin } from './group-links.ts'
 import { findInvitation, type Invitation, invitationLink, readInvitation, writeInvitation } from './invitation-text.ts'
 import { networkChunk } from './lazy-network.ts'
 
@@ -97,7 +96,7 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
   // A client of the gateway needs no key: the address includes any credentials that the proxy
   // needs.
   const to = server === undefined ? { device: parts.options.device } : { secret: null, signaling: [], server }
-  return linkTo(writeInvitation(withOrigin({ ...invitation, ...to })))
+  return linkTo(writeInvitation({ ...invitation, ...to }))
 }
 
 /**
@@ -137,7 +136,6 @@ export async function joining(text: string | URL, options: Partial<KeeperOpenOpt
   const invitation = readInvitation(text)
   const { ensemble, id, role, secret, signaling, server } = invitation
   if (role === 'worker') throw refuse('invitation', 'is that of a guest, which cannot join: give it to workFor')
-  claim(invitation)
   warnOfUnused(options, ['ensemble', 'role', 'secret', 'create', 'server'], 'the invitation sets it')
   const { server: _, ...own } = options
   if (server !== undefined) return checkOpenOptions({ ...own, role, ensemble, secret, server })

@@ -64,6 +64,7 @@ export class MemberPage implements RecipeContext {
       clock: this.clock,
       random: () => random.real(),
       keptByHost: true,
+      detectsStops: true,
       sessionTimeout,
       host,
     })

@@ -89,11 +89,12 @@ describe.each([
     await tabs.until(calls.setData('/a', 'in the next session'))
   })
 
-  test('an ephemeral node is refused, because it belongs to the session that is over', async () => {
+  test('an ephemeral node is created in the next session', async () => {
+    const before = page.client.sessionId
     await sleep()
-    expect(await awake(() => codeOf(page.sessions.calls.create('/mine', null, { mode: 'ephemeral' })))).toBe(
-      'SessionExpired',
-    )
+    const { stat } = await awake(() => page.sessions.calls.create('/mine', null, { mode: 'ephemeral' }))
+    expect(stat.ephemeralOwner).toBe(page.client.sessionId)
+    expect(stat.ephemeralOwner).not.toBe(before)
   })
 })
 

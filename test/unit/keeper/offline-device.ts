@@ -56,6 +56,7 @@ export class OfflineDevice {
       sessionTimeout: SESSION_TIMEOUT,
       askOffline,
       watchesOffline: true,
+      detectsStops: true,
     })
     followLocalChanges(sessions, askOffline, this.#tab.clock)
     const context = {

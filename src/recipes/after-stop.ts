@@ -1,0 +1,37 @@
+// The calls of recipes and queues in a page that has just woken. Such a page does not know yet
+// whether its session has ended, and a recipe's steps must all run in one session. So each public
+// call begins with one of these functions, before it reads `context.client`. They do nothing while
+// the page knows its session, and nothing in a context that is pinned to a session.
+import { type CallKind, type WaitingCalls, waitingCalls } from '../client/waiting-calls.ts'
+import type { RecipeContext } from './context.ts'
+
+function busyCalls({ client, renewed }: RecipeContext): WaitingCalls | null {
+  const calls = renewed === undefined ? undefined : waitingCalls.get(client)
+  return calls === undefined || calls.isClear() ? null : calls
+}
+
+/**
+ * Runs `work` once, as soon as the page knows its session: normally synchronously, and always in
+ * the order of the calls. Rejects with the signal's error, or with SessionExpired if a `write` is
+ * refused (see `CallKind`). With the option `offline`, it waits for at most a session timeout.
+ */
+export function inKnownSession<T>(
+  context: RecipeContext,
+  kind: CallKind,
+  work: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  return (
+    busyCalls(context)
+      ?.untilKnown({ kind, signal, givesUp: context.readsOffline === true })
+      .then(work) ?? work()
+  )
+}
+
+/**
+ * Runs `work` without waiting for a connection, so that the page's replica can answer its reads.
+ * If the session turns out to have ended, `work` runs again in the next one. It must be idempotent.
+ */
+export function repeatable<T>(context: RecipeContext, work: () => Promise<T>, kind: CallKind = 'other'): Promise<T> {
+  return busyCalls(context)?.repeat(work, kind) ?? work()
+}
