@@ -1,5 +1,5 @@
 // Writes the files that the user downloads.
-import { ParseSpeeds, PDFDict, PDFDocument, PDFName, type PDFObject } from 'pdf-lib'
+import { ParseSpeeds, PDFDict, PDFDocument, PDFName, type PDFObject, PDFRef } from 'pdf-lib'
 import type { Page, Pages } from './page.ts'
 import { addTextLayer } from './text-layer.ts'
 
@@ -14,8 +14,8 @@ const noteFor = (at: number) => `[Page ${at + 1} could not be read.]`
 const layerOf = (page: Page | undefined) => (page?.text.trim() && !page.hasOwnText ? page.layer : undefined)
 
 async function save(pdf: PDFDocument): Promise<Blob> {
-  // pdf-lib yields with timers, which are slow in a hidden tab.
-  const bytes = await pdf.save({ objectsPerTick: ParseSpeeds.Fast })
+  // pdf-lib yields with timers, which are slow in a hidden tab. PDF/A-1 forbids object streams.
+  const bytes = await pdf.save({ objectsPerTick: ParseSpeeds.Fast, useObjectStreams: false })
   return new Blob([bytes as Uint8Array<ArrayBuffer>], { type: 'application/pdf' })
 }
 
@@ -57,6 +57,16 @@ function dropReplacedObjects({ context }: PDFDocument): void {
 }
 
 /**
+ * A linearized PDF refers to its title and author in a trailer at its start. If the trailers are
+ * streams, pdf-lib keeps only the last one.
+ */
+function restoreInfo({ context }: PDFDocument, bytes: ArrayBuffer): void {
+  const start = new TextDecoder('latin1').decode(bytes.slice(0, 4096))
+  const [, number, generation] = /\/Linearized\b.*?\/Info\s+(\d+)\s+(\d+)\s+R/s.exec(start) ?? []
+  if (number !== undefined) context.trailerInfo.Info ??= PDFRef.of(Number(number), Number(generation))
+}
+
+/**
  * Resolves with the original and a text layer on each scanned page. Pages that have text, are empty
  * or were not read stay as they are. Rejects with a message for the user if it cannot be changed.
  */
@@ -69,6 +79,7 @@ export async function withTextLayers(original: Blob, pages: Pages): Promise<Blob
     const pdf = await PDFDocument.load(bytes, options)
     if (pdf.isEncrypted) throw new UnchangeableError('it is protected against changes')
     dropReplacedObjects(pdf)
+    restoreInfo(pdf, bytes)
     if (pdf.context.enumerateIndirectObjects().some(([, object]) => hasSignature(object)))
       throw new UnchangeableError('that would invalidate its signature')
     // pdf.js and pdf-lib repair a file differently, so the text could land on the wrong pages.

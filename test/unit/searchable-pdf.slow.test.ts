@@ -1,4 +1,5 @@
 // The OCR example's PDF writing, with layers from tesseract.js. Poppler judges the files.
+import { readFileSync } from 'node:fs'
 import { degrees, PDFDocument, PDFName, PDFString } from 'pdf-lib'
 import { expect, test } from 'vitest'
 import { pdfOfPhotos } from '../../examples/ocr/output.ts'
@@ -79,6 +80,21 @@ test('typed, empty and unread pages, links, forms, bookmarks and metadata stay a
   expect(String(after.context.lookup(bookmark))).toContain('Opening hours')
   expect(after.getForm().getFields()).toHaveLength(1)
   expect(after.getProducer()).toBe('A scanner')
+})
+
+test('a linearized PDF with object streams keeps its title and author', async () => {
+  // This is an empty page after `qpdf --linearize --object-streams=generate`.
+  const original = readFileSync(new URL('../fixtures/linearized.pdf', import.meta.url))
+  const info = String(poppler('pdfinfo', await write(original, [page])))
+  expect(info).toMatch(/^Title: +Opening hours$/m)
+  expect(info).toMatch(/^Author: +Harbour office$/m)
+})
+
+test('a PDF gets neither object streams nor a cross-reference stream, which PDF/A-1 forbids', async () => {
+  const original = await (await PDFDocument.load(scan)).save({ useObjectStreams: false })
+  const searchable = await write(original, [page])
+  expect(searchable.toString('latin1').match(/\/(ObjStm|XRef)\b/g)).toBeNull()
+  expect(placesOf(searchable, 1)).toEqual(wordsAt())
 })
 
 test('an image whose name has an escape in lower case stays visible', async () => {
