@@ -1,14 +1,18 @@
-import type { AnyTasks, GuestInfo, QueueStats, TaskQueue, TaskReport, TaskState } from '../index.ts'
+import type { AnyTasks, GuestInfo, QueueStats, TaskQuery, TaskQueue, TaskReport, TaskState } from '../index.ts'
 import { h, Rows, setText } from './dom.ts'
 import { GuestRow } from './guest-row.ts'
 import { JobRow, type JobState } from './job-row.ts'
 import { Repeat } from './repeat.ts'
 import { Complaint, type Scene } from './scene.ts'
 import { TaskRow } from './task-row.ts'
-import { plural } from './words.ts'
+import { plural, taskLabel } from './words.ts'
 
 /** How many tasks are shown at first. Each "Show more" adds `2 * PAGE` tasks. */
 const PAGE = 25
+/** The tasks of a queue up to this size are listed oldest first. Sorting reads the whole queue. */
+const SORTED_UP_TO = 1000
+/** Each job is stored in one more task with this name, which is `done` from the start. */
+const JOB_TASK = 'tabkeeper:job'
 /** Milliseconds after which the tasks are read again, even if their count has not changed. */
 const READ_AGAIN = 5000
 /**
@@ -74,6 +78,8 @@ export class QueuePanel {
     (guest) => new GuestRow(guest),
   )
   #jobsReadAt = Number.NEGATIVE_INFINITY
+  #jobIds: ReadonlySet<string> = new Set()
+  #wasIdle = true
   readonly #none = h('p', { class: 'lead' })
   readonly #more = h('button', { type: 'button', hidden: true, click: () => this.#showMore() })
   /** The line that shows the error of the last read or action. */
@@ -103,7 +109,9 @@ export class QueuePanel {
       this.#list,
       ({ id }) => id,
       ({ id, name: task }) => {
-        const row = new TaskRow(this.#queue.handle(task, id), scene.readOnly, () => this.refresh())
+        const row = new TaskRow(this.#queue.handle(task, id), taskLabel(id, this.#jobIds), scene.readOnly, () =>
+          this.refresh(),
+        )
         this.#tasks.set(id, row)
         return row
       },
@@ -201,13 +209,16 @@ export class QueuePanel {
    */
   async #readAll(signal: AbortSignal): Promise<void> {
     const queue = this.#queue
-    const [stats, { paused = false }, guests] = await Promise.all([queue.stats(), queue.config(), queue.guests()])
+    const [stored, { paused = false }, guests] = await Promise.all([queue.stats(), queue.config(), queue.guests()])
     this.#guests.show(guests)
     this.#guestList.hidden = guests.length === 0
     this.#isPaused = paused
+    const before = this.#withoutJobs(stored)
+    this.#showStats(before)
+    this.#chooseFor(before)
+    await this.#readJobs(countOf(stored, 'running') + countOf(stored, 'waiting') === 0)
+    const stats = this.#withoutJobs(stored)
     this.#showStats(stats)
-    this.#chooseFor(stats)
-    await this.#readJobs()
     const group = this.#group
     // Listing tasks scans the whole queue, so changes in other groups do not trigger it.
     const count = countOf(stats, group)
@@ -216,13 +227,25 @@ export class QueuePanel {
     const isSame = now === this.#read.stats && group !== 'running' && performance.now() - this.#read.at < READ_AGAIN
     if (isSame && this.#read.at > 0) return this.#updateRowsInUse()
     this.#read = { stats: now, at: performance.now() }
-    await this.#readTasks(group, count, signal)
+    await this.#readTasks(group, stats, signal)
   }
 
-  /** Reads the jobs. This lists all task ids and reads all tasks of jobs, so it runs rarely. */
-  async #readJobs(): Promise<void> {
-    if (this.#read.at > 0 && performance.now() - this.#jobsReadAt < READ_AGAIN) return
-    const jobs = (await this.#queue.jobs()).slice(0, PAGE)
+  /** Leaves out the tasks that store the jobs, because jobs have a list of their own. */
+  #withoutJobs(stats: QueueStats): QueueStats {
+    return { ...stats, done: Math.max(0, stats.done - this.#jobIds.size) }
+  }
+
+  /**
+   * Reads the jobs. This lists all task ids and reads all tasks of jobs, so it runs rarely, and when
+   * the queue gets work or runs out of it.
+   */
+  async #readJobs(isIdle: boolean): Promise<void> {
+    const hasChanged = isIdle !== this.#wasIdle
+    this.#wasIdle = isIdle
+    if (!hasChanged && this.#read.at > 0 && performance.now() - this.#jobsReadAt < READ_AGAIN) return
+    const all = await this.#queue.jobs()
+    this.#jobIds = new Set(all.map(({ id }) => id))
+    const jobs = all.slice(0, PAGE)
     // A job may have been deleted since it was listed.
     const read = await Promise.allSettled(jobs.map(async (job) => ({ job, progress: await job.progress() })))
     this.#jobs.show(read.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])))
@@ -252,13 +275,19 @@ export class QueuePanel {
     )
   }
 
-  async #readTasks(group: Group, count: number, signal: AbortSignal): Promise<void> {
-    // Limiting the query to the known count stops the scan at the last match.
-    const limit = Math.min(this.#shown, Math.max(count, 1))
+  async #readTasks(group: Group, stats: QueueStats, signal: AbortSignal): Promise<void> {
+    const count = countOf(stats, group)
+    // Stopping at the known count ends the scan at the last match.
+    const wanted = Math.min(this.#shown, Math.max(count, 1))
+    const limit = wanted + (group === 'done' ? this.#jobIds.size : 0)
+    const isSorted = NAMES.reduce((sum, name) => sum + countOf(stats, name), 0) <= SORTED_UP_TO
+    const query: TaskQuery = { state: GROUPS[group], limit, signal }
     const found = new Map<string, TaskReport>()
     if (count > 0 || this.#tasks.size > 0)
-      for await (const report of this.#queue.tasks({ state: GROUPS[group], limit, signal }))
-        found.set(report.id, report)
+      for await (const report of this.#queue.tasks(isSorted ? { ...query, order: 'added' } : query)) {
+        if (report.name !== JOB_TASK) found.set(report.id, report)
+        if (found.size === wanted) break
+      }
     // Keep the rows that the user has expanded or acted on, even if their task has left this group.
     const kept = [...this.#tasks].filter(([id, row]) => !found.has(id) && row.isInUse)
     await Promise.all(
@@ -268,8 +297,9 @@ export class QueuePanel {
       }),
     )
     if (group !== this.#group) return
-    // Existing rows keep their order, and new ones are appended.
-    const before = [...this.#tasks.keys()].filter((id) => found.has(id))
+    // Existing rows keep their order if the list is unsorted, or while the user works with one.
+    const keepsOrder = !isSorted || [...this.#tasks.values()].some((row) => row.isInUse)
+    const before = keepsOrder ? [...this.#tasks.keys()].filter((id) => found.has(id)) : []
     for (const id of this.#tasks.keys()) if (!found.has(id)) this.#tasks.delete(id)
     const ids = new Set([...before, ...found.keys()])
     this.#rows.show([...ids].map((id) => found.get(id) as TaskReport))

@@ -1,6 +1,6 @@
 import type { TaskHandle, TaskReport, TaskState } from '../index.ts'
 import { Facts, h, setText } from './dom.ts'
-import { failureText, hasCode, inWords, shortId, valueText } from './words.ts'
+import { failureText, hasCode, inWords, valueText } from './words.ts'
 
 const CAN_RETRY: readonly TaskState[] = ['failed', 'cancelled']
 
@@ -32,8 +32,12 @@ export class TaskRow {
   #hasActed = false
   #isActing = false
 
-  /** `changed` is called after the user has retried or cancelled the task. */
-  constructor(task: TaskHandle<unknown>, readOnly: boolean, changed: () => void) {
+  /**
+   * `label` stands for the task's id. `changed` is called after the user has retried or cancelled
+   * the task.
+   */
+  constructor(task: TaskHandle<unknown>, label: string, readOnly: boolean, changed: () => void) {
+    setText(this.#id, label)
     this.#task = task
     this.#changed = changed
     this.#head = h(
@@ -77,7 +81,6 @@ export class TaskRow {
     const { name, id, state, reason } = report
     this.element.dataset['state'] = state
     setText(this.#name, name)
-    setText(this.#id, shortId(id))
     setText(this.#state, state)
     setText(this.#reason, reason === state ? '' : reason)
     const word = CAN_RETRY.includes(state) ? 'Retry' : 'Cancel'
@@ -99,7 +102,7 @@ export class TaskRow {
   #showDetails({ id, state, reason, attempt, worker, fails, crashes, progress, log, failure }: TaskReport): void {
     const hasNumber = state === 'running' || state === 'done'
     this.#facts.show([
-      ...(id === shortId(id) ? [] : [['Id', id] as const]),
+      ...(id === this.#id.textContent ? [] : [['Id', id] as const]),
       ...(hasNumber ? [['Attempt', String(attempt + 1)] as const] : []),
       ...(fails > 0 ? [['Failures', String(fails)] as const] : []),
       ...(crashes > 0 ? [['Lost workers', String(crashes)] as const] : []),

@@ -114,6 +114,14 @@ export const factsOf = (stat: Stat, zxid: (value: Stat['czxid']) => string): rea
  */
 export const shortId = (id: string): string => (id.length > 26 ? `${id.slice(0, 6)}…${id.slice(-12)}` : id)
 
+/** Returns how a task is listed: by its job's items, as in `item 7 of album`, or else by its id. */
+export function taskLabel(id: string, jobs: ReadonlySet<string>): string {
+  const [, job = '', first, count] = /^(.+):[0-9a-f]{8}:(\d+)(?:-(\d+))?$/.exec(id) ?? []
+  if (!jobs.has(job)) return shortId(id)
+  const items = count === undefined ? `item ${first}` : `items from ${first}`
+  return `${items} of ${shortId(job)}`
+}
+
 /** Formats an error and its causes as an indented list. */
 export function failureText({ name, message, code, cause, errors = [] }: TaskFailure, indent = ''): string {
   const first = `${indent}${name}${code === undefined ? '' : ` [${code}]`}: ${message}`

@@ -79,6 +79,20 @@ test('a job shows its progress and can be cancelled, and a task shows its input'
   await find(root, '.jobs > li', '1 cancelled')
 })
 
+test('a finished job counts as its items, which are listed by their numbers and in order', async () => {
+  const queue = keeper.queue('photos')
+  const numbers = Array.from({ length: 12 }, (_, at) => at)
+  await queue.worker({ double: (number: number) => 2 * number })
+  await (await queue.map('double', numbers, { id: 'holiday', batches: false })).result()
+  await vi.waitFor(async () => expect((await queue.stats()).done).toBe(13), 60_000)
+  const root = await show({ view: 'queues' })
+  await find(root, '.jobs > li', '12 of 12 items done')
+  await find(root, '.tasks > li[data-state="done"]')
+  expect(root.querySelector('.groups [data-state="done"]')?.textContent).toBe('done 12')
+  const ids = [...root.querySelectorAll('.tasks .line code')].map((id) => id.textContent)
+  expect(ids).toEqual(numbers.map((number) => `item ${number} of holiday`))
+})
+
 test('a slow first read with outdated statistics does not hide the waiting tasks', async () => {
   const queue = keeper.queue('photos')
   await (await queue.map('resize', ['a.jpg'])).added
