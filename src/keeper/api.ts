@@ -57,6 +57,13 @@ export interface Inspection {
     /** The last entry that has been applied to the tree. */
     readonly applied: string
   }
+  /**
+   * The state with which the replica entered its last election, after it had lost a leader or the
+   * lead: its `epoch.current`, `zxid.last` and `zxid.committed` at that time. Voters prefer the
+   * higher epoch, then the later last entry, then the higher id. It is absent until this has
+   * happened since the replica started.
+   */
+  readonly lastElection?: { readonly epoch: number; readonly last: string; readonly committed: string }
   /** The voters, according to the newest configuration in the log. */
   readonly voters: readonly ReplicaId[]
   /**

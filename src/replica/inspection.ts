@@ -7,11 +7,18 @@ import { upstreamOf } from './announcer.ts'
 import type { ReplicaState } from './api.ts'
 import type { PeerLinks } from './peer-links.ts'
 
+/** Returns what the replica will vote with, once its pending writes are on disk. */
+export const electionState = (peer: Peer): NonNullable<ReplicaState['lastElection']> => ({
+  epoch: peer.currentEpoch,
+  last: lastZxid(peer.history),
+  committed: peer.committed,
+})
+
 /** Returns the replica's state as plain data, for `keeper.inspect()`. */
 export function inspectReplica(
   peer: Peer,
   server: ReplicaServer,
-  role: Pick<ReplicaState, 'role' | 'leader' | 'serving'>,
+  role: Pick<ReplicaState, 'role' | 'leader' | 'serving' | 'lastElection'>,
   links: PeerLinks,
   marks: ReadonlyMap<string, number>,
   storage: ReplicaState['storage'],

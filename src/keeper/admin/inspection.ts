@@ -20,7 +20,7 @@ export function inspection(
   vote?: Pick<PageVote, 'names'>,
 ): Inspection {
   const devices = vote?.names(state.voters) ?? {}
-  const { server } = state
+  const { server, lastElection } = state
   const open = new Set(state.links.map(({ peer }) => peer))
   return {
     ensemble: name,
@@ -42,6 +42,13 @@ export function inspection(
       committed: formatZxid(state.zxid.committed),
       applied: formatZxid(state.zxid.applied),
     },
+    ...(lastElection && {
+      lastElection: {
+        epoch: lastElection.epoch,
+        last: formatZxid(lastElection.last),
+        committed: formatZxid(lastElection.committed),
+      },
+    }),
     voters: state.voters,
     joint: state.joint,
     demoted: state.demoted,

@@ -28,6 +28,24 @@ test('three tabs form an ensemble of three voters, and a write through a followe
   expect(tabs.flatMap((tab) => tab.notices)).toEqual([])
 })
 
+test('a replica reports the log with which it entered its last election', async () => {
+  const { time, tabs } = await threeVoters()
+  await during(time, tabs[0].client().create('/a'))
+  await time.advance(300)
+  const survivors = tabs.slice(1)
+  const before = await Promise.all(survivors.map((tab) => tab.replica.inspect()))
+  expect(before.map(({ lastElection }) => lastElection)).toEqual([undefined, undefined])
+
+  for (const end of tabs[0].links) end.close('its tab crashes')
+  await during(time, tabs[1].client().create('/b'))
+  await time.advance(300)
+  const after = await Promise.all(survivors.map((tab) => tab.replica.inspect()))
+  expect(after.map(({ epoch }) => epoch.current)).toEqual([2, 2])
+  expect(after.map(({ lastElection }) => lastElection)).toEqual(
+    before.map(({ zxid }) => ({ epoch: 1, last: zxid.last, committed: zxid.committed })),
+  )
+})
+
 test('an observer that becomes a voter continues to serve its clients', async () => {
   const time = new VirtualTime()
   const tabs = [1, 2, 3].map((id) => new Tab(time, id)) as [Tab, Tab, Tab]
