@@ -6,6 +6,7 @@ import { probablyMeant } from '../../base/probably-meant.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { ensemblesHere } from '../../member/local-data.ts'
+import { inKnownSession, repeatable } from '../../recipes/after-stop.ts'
 import { createLink, listLinks, revokeLink } from '../../task-model/guest-links.ts'
 import type { GuestLinkInfo, GuestTerms } from '../../task-model/guest-types.ts'
 import type { KeeperOpenOptions } from '../api.ts'
@@ -106,7 +107,8 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
  */
 async function inviteGuests({ options, context, backend }: KeeperParts, terms: GuestTerms): Promise<Invitation> {
   const route = await (await networkChunk()).routeForGuests(options)
-  const { id, key, until } = await createLink(context, terms, (await backend.inspect(context.client)).ensembleId)
+  const create = async () => createLink(context, terms, (await backend.inspect(context.client)).ensembleId)
+  const { id, key, until } = await inKnownSession(context, 'write', create)
   return {
     ...{ role: 'worker', ensemble: terms.queue, id: id as EnsembleId, secret: fromBase64(key) },
     ...{ signaling: Array.isArray(options.signaling) ? options.signaling : [], route, until: until ?? undefined },
@@ -115,17 +117,17 @@ async function inviteGuests({ options, context, backend }: KeeperParts, terms: G
 
 /** Implements `Keeper.guestLinks`. */
 export const guestLinks = async ({ context, backend }: KeeperParts): Promise<readonly GuestLinkInfo[]> =>
-  listLinks(context, (await backend.inspect(context.client)).ensembleId)
+  repeatable(context, async () => listLinks(context, (await backend.inspect(context.client)).ensembleId))
 
 /** Implements `Keeper.revoke`, by deleting the znode of the guest's link. */
 export async function revoke({ context }: KeeperParts, link: string | URL): Promise<void> {
   // A link's id has the same format as an ensemble's.
-  if (isEnsembleId(link)) return revokeLink(context.client, link)
+  if (isEnsembleId(link)) return inKnownSession(context, 'write', () => revokeLink(context.client, link))
   const found = findInvitation(link)
   if (found === null)
     throw refuse('link', "must be a guest's link or its id: `id` in keeper.guestLinks(), or `link` in queue.guests()")
   if (found.role !== 'worker') throw refuse('link', `is that of a ${found.role}, which only changeSecret can end`)
-  await revokeLink(context.client, found.id)
+  await inKnownSession(context, 'write', () => revokeLink(context.client, found.id))
 }
 
 /**

@@ -1,6 +1,10 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { Sessions } from '../../../src/client/sessions.ts'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import type { Clock } from '../../../src/client/clock.ts'
+import type { SessionHost } from '../../../src/client/hold-deadline.ts'
+import { Sessions } from '../../../src/client/sessions.ts'
 import type { Keeper, KeeperError } from '../../../src/index.ts'
+import { revoke } from '../../../src/keeper/joining/invitation.ts'
+import type { KeeperParts } from '../../../src/keeper/open-keeper.ts'
 import { LeaseRecipe } from '../../../src/recipes/lease.ts'
 import { dispatch } from '../../../src/task-dispatcher/page-dispatcher.ts'
 import type { AnyTasks } from '../../../src/task-model/task-types.ts'
@@ -171,6 +175,7 @@ const WRITES: readonly Case[] = [
     () => keeper.locks.revoke('x').then(() => keeper.locks.query('x')),
     { held: [], pending: [] },
   ),
+  simply('keeper.revoke', () => revoke({ context: page } as unknown as KeeperParts, '0'.repeat(32)), undefined),
   simply('queue.add', () => queue.add('t', 1).then(taskCount), 1),
   simply('queue.add with a key', () => queue.add('t', 1, { dedup: { key: 'k' } }).then(taskCount), 1),
   simply('queue.addAll', () => queue.addAll([1, 2].map((input) => ({ name: 't', input }))).then(taskCount), 2),
@@ -639,6 +644,8 @@ describe.each([
     ]),
   ])('%s is applied at most once, and not at all if its error says so', async (_, write, applied) => {
     tabs.plain = isPlain
+    // With the queue in place, each call needs the same frames.
+    await tabs.until(otherQueue.add('first', 1))
     // The page stops after the first frame, then after the second one, until the call is faster.
     for (let frames = 1, hasStopped = true; hasStopped; frames++) {
       const name = `n${frames}`
@@ -668,3 +675,24 @@ describe.each([
     }
   })
 })
+
+test.each([
+  { ticks: true, writes: 0 },
+  { ticks: false, writes: 1 },
+])(
+  'a page with throttled timers probes its session $writes times if its host ticks: $ticks',
+  async ({ ticks, writes }) => {
+    const host: SessionHost = { deadline: null, keepSession: ignore }
+    const clock: Clock = { now: page.clock.now, after: (ms, then) => page.clock.after(Math.max(ms, 7000), then) }
+    const options = { clock, random: tabs.draw, host, keptByHost: true, detectsStops: true }
+    const sessions = new Sessions(() => tabs.server.connect(), options)
+    tabs.clients.push(sessions)
+    await tabs.until(sessions.connected())
+    const probe = vi.spyOn(sessions.client, 'probe')
+    for (let second = 0; second < 8; second++) {
+      await tabs.pass(1000)
+      if (ticks) host.onticked?.()
+    }
+    expect(probe).toHaveBeenCalledTimes(writes)
+  },
+)
