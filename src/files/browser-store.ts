@@ -6,6 +6,7 @@ import { FolderStore } from './folder-store.ts'
 import type { HostParts } from './host.ts'
 import { databaseStore } from './indexeddb-store.ts'
 import { privateFolder, quotaLeft } from './opfs-folder.ts'
+import { withRecentFiles } from './recent-files.ts'
 import { reservingDraft } from './reserving-draft.ts'
 import { type FileStore, idsOf } from './store.ts'
 
@@ -17,7 +18,7 @@ const NAME = 'tabkeeper-files'
  */
 async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
   const folder = await privateFolder([NAME, ensemble])
-  return folder === null ? databaseStore(`${NAME}/${ensemble}`, quotaLeft) : new FolderStore(folder)
+  return folder === null ? databaseStore(`${NAME}/${ensemble}`, quotaLeft) : withRecentFiles(new FolderStore(folder))
 }
 
 /**

@@ -53,8 +53,9 @@ export async function copyIntoStore(
         await draft.write(i, piece)
         onProgress(pieceSpan(size, i)[1])
       }
+      if (bytes.length === size && draft.adopt) draft.adopt(bytes)
       // Frees the buffer now, without waiting for the garbage collector.
-      release(bytes)
+      else release(bytes)
       if (next !== null) await pause()
     }
     await draft.finish(digests)

@@ -50,7 +50,7 @@ export interface StoredFile {
    * after the file is removed.
    */
   blob(): Promise<Blob>
-  /** The content, if `find` has read all of it into a new buffer. */
+  /** The content, if all of it is in a buffer that the caller of `find` now owns. */
   readonly bytes?: Uint8Array<ArrayBuffer> | undefined
 }
 
@@ -66,6 +66,11 @@ export interface Draft {
    */
   read(index: number): Promise<Uint8Array<ArrayBuffer>>
   write(index: number, bytes: Uint8Array<ArrayBuffer>): Promise<void>
+  /**
+   * Takes over a buffer with the whole content, after its pieces were written. The caller must not
+   * use the buffer again. Only a store that can spare a read with it has this method.
+   */
+  adopt?(content: Uint8Array<ArrayBuffer>): void
   /**
    * Completes the file after all pieces are written. Resolves when they and `digests` are on disk.
    * From then on, `find` returns the file.

@@ -53,6 +53,48 @@ test('a job takes a chosen folder with its paths, and only its unreadable files 
   })
 })
 
+test('new inputs and results are not read back from disk, but are there after a reload', async ({ tabs }) => {
+  const count = 10
+  const [page] = (await tabs(1)) as [Page]
+  await open(page, 'recent')
+  const countReads = `{
+    const { createSyncAccessHandle } = FileSystemFileHandle.prototype
+    self.reads = 0
+    FileSystemFileHandle.prototype.createSyncAccessHandle = function (options) {
+      if (options?.mode === 'read-only') reads++
+      return createSyncAccessHandle.call(this, options)
+    }
+  }`
+  const reads = async (): Promise<number> =>
+    Math.max(...(await Promise.all(page.workers().map((worker) => worker.evaluate<number>('self.reads ?? 0')))))
+  const watch = (): Promise<unknown> => Promise.all(page.workers().map((worker) => worker.evaluate(countReads)))
+  const texts = Array.from({ length: count }, (_, n) => `${n}`.repeat(600_000))
+  await watch()
+  const ids = await page.evaluate(async (texts) => {
+    const queue = window.keeper.queue('q')
+    await queue.worker({ mark: async (file: File) => new Blob([file.name, await file.arrayBuffer()]) })
+    const ids: string[] = []
+    for (const text of texts) {
+      const task = await queue.add('mark', new File([text], 'name'))
+      if ((await (await task.result()).text()) !== `name${text}`) throw new Error('The result is wrong.')
+      ids.push(task.id)
+    }
+    return ids
+  }, texts)
+  // The plain path has two reads for each task. On a busy machine, a file may leave the memory unread.
+  expect(await reads()).toBeLessThan(count)
+
+  await page.reload()
+  await open(page, 'recent')
+  await watch()
+  const stored = await page.evaluate((ids) => {
+    const queue = window.keeper.queue('q')
+    return Promise.all(ids.map(async (id) => (await queue.handle('mark', id).result()).text()))
+  }, ids)
+  expect(stored.map((text, n) => text === `name${texts[n]}`)).toEqual(texts.map(() => true))
+  expect(await reads()).toBeGreaterThanOrEqual(count)
+})
+
 test('no pack is written while a tab of 0.4 is open, even if it has no worker @slow', async ({ tabs, openPage }) => {
   const [today] = (await tabs(1)) as [Page]
   await open(today, 'mixed')
