@@ -1,37 +1,49 @@
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { linkSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Page } from '@playwright/test'
 import { build, preview } from 'vite'
 import { simplePeer } from '../scripts/simple-peer.ts'
 import { workerTexts } from '../scripts/worker-texts.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
+import { cpuOfBrowser } from '../test/browser/process-cost.ts'
 import { withPeakMemory } from '../test/fixtures/browser-memory.ts'
+import type { Handler } from './pages/photos/convert.ts'
 import type { Conversion, PhotosPage } from './pages/photos/page.ts'
 import { machine, median } from './report.ts'
 
 const PHOTOS = 60
+/** The number of files of 1 MB in the variant without codecs. */
+const QUICK_FILES = 200
+/** The pause before a job in milliseconds, so that its CPU time excludes the browser's start. */
+const SETTLE_MS = 2000
 /** So many of the photos differ. Each is still a file of its own. */
 const MOTIFS = 6
 const WAYS = ['addAll', 'map'] as const
 
 type Here = Window & { photos: PhotosPage }
-type Round = Conversion & { readonly peak: number }
+type Round = Conversion & { readonly peak: number; readonly cpu: number }
 
 /**
- * Converts JPEGs from the disk to WebP in two Web Workers: by workerpool and by one tab, in turns,
- * each time in a new browser. A number after the command sets the rounds, and `addAll` or `map`
- * chooses one of the tab's ways.
+ * Converts JPEGs from the disk to WebP in two Web Workers: by workerpool, by workerpool with files
+ * that are stored by hand, and by one tab. They take turns, each time in a new browser. A number
+ * after the command sets the rounds, `addAll` or `map` chooses one of the tab's ways, and `quick`
+ * leaves out the codecs.
  */
 export async function benchPhotos(): Promise<void> {
-  const words = process.argv.slice(3)
+  const isQuick = process.argv.includes('quick', 3)
+  const words = process.argv.slice(3).filter((word) => word !== 'quick')
   const isCount = (word: string): boolean => /^[1-9]\d*$/.test(word)
   const unknown = words.find((word) => !isCount(word) && !WAYS.some((way) => way === word))
-  if (unknown !== undefined) throw new RangeError(`"${unknown}" is no number of rounds, nor ${WAYS.join(' or ')}.`)
+  if (unknown !== undefined)
+    throw new RangeError(`"${unknown}" is no number of rounds, nor quick, ${WAYS.join(' or ')}.`)
   const rounds = Number(words.find(isCount) ?? 3)
   const ways = WAYS.filter((way) => words.includes(way) || words.every(isCount))
-  const contenders = ['workerpool', ...ways] as const
+  const contenders = ['workerpool', 'by hand', ...ways] as const
+  const handler: Handler = isQuick ? 'cut' : 'convert'
   const load = loadavg()
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-photos-'))
   const config = {
@@ -58,26 +70,26 @@ export async function benchPhotos(): Promise<void> {
     }
   }
   try {
-    const files = await inNewBrowser((page) => writePhotos(page, folder))
+    const files = isQuick ? writeFiles(folder) : await inNewBrowser((page) => writePhotos(page, folder))
     const results = contenders.map((): Round[] => [])
     for (let round = 0; round < rounds; round++) {
       for (const [at, name] of contenders.entries()) {
         const result = await inNewBrowser(async (page, profile) => {
           await page.setInputFiles('input', files)
-          return withPeakMemory(profile, () =>
-            page.evaluate((one) => (window as unknown as Here).photos.convertAll(one), name),
+          await page.evaluate((one) => (window as unknown as Here).photos.open(one), name)
+          await sleep(SETTLE_MS)
+          const before = cpuOfBrowser(profile) ?? Number.NaN
+          const measured = await withPeakMemory(profile, () =>
+            page.evaluate((one) => (window as unknown as Here).photos.convertAll(one), handler),
           )
+          return { ...measured, cpu: ((cpuOfBrowser(profile) ?? Number.NaN) - before) / files.length }
         })
         results[at]?.push(result)
       }
     }
     if (new Set(results.flat().map(({ bytes }) => bytes)).size !== 1) throw new Error('The results differ.')
     console.log(machine(load, [`Chromium ${version}`]))
-    report(
-      contenders,
-      results,
-      files.reduce((sum, file) => sum + statSync(file).size, 0),
-    )
+    report(contenders, results, files)
   } finally {
     await server.close()
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
@@ -94,19 +106,33 @@ async function writePhotos(page: Page, folder: string): Promise<string[]> {
   })
 }
 
-function report(contenders: readonly string[], results: readonly (readonly Round[])[], bytes: number): void {
-  console.log(`| ${PHOTOS} photos, ${Math.round(bytes / 1e6)} MB; medians | ${contenders.join(' | ')} |`)
+/** Writes the files of the quick variant, which are hard links to one file. */
+function writeFiles(folder: string): string[] {
+  const original = join(folder, 'original')
+  writeFileSync(original, randomBytes(1e6))
+  return Array.from({ length: QUICK_FILES }, (_, at) => {
+    const file = join(folder, `${at}.jpg`)
+    linkSync(original, file)
+    return file
+  })
+}
+
+function report(contenders: readonly string[], results: readonly (readonly Round[])[], files: readonly string[]): void {
+  const bytes = files.reduce((sum, file) => sum + statSync(file).size, 0)
+  console.log(`| ${files.length} files, ${Math.round(bytes / 1e6)} MB; medians | ${contenders.join(' | ')} |`)
   console.log(`|${' --- |'.repeat(contenders.length + 1)}`)
   const rows = [
-    ['whole job, s', 'took', 1000],
-    ['first result, s', 'firstResult', 1000],
-    ['peak memory, MB', 'peak', 1e6],
+    ['whole job, s', 'took', 1000, 'workerpool'],
+    ['first result, s', 'firstResult', 1000, 'workerpool'],
+    ['peak memory, MB', 'peak', 1e6, 'workerpool'],
+    ['CPU per file, ms', 'cpu', 1, 'by hand'],
   ] as const
-  for (const [title, key, unit] of rows) {
-    const cells = results.map((rounds, at) => {
-      const ratios = rounds.map((round, i) => (round[key] / (results[0]?.[i]?.[key] ?? 0)).toFixed(2))
+  for (const [title, key, unit, baseline] of rows) {
+    const base = results[contenders.indexOf(baseline)]
+    const cells = results.map((rounds) => {
+      const ratios = rounds.map((round, i) => (round[key] / (base?.[i]?.[key] ?? 0)).toFixed(2))
       const value = (median(rounds.map((round) => round[key])) / unit).toFixed(key === 'peak' ? 0 : 1)
-      return at === 0 ? value : `${value} (${ratios.join(', ')} times)`
+      return rounds === base ? value : `${value} (${ratios.join(', ')} times)`
     })
     console.log(`| ${title} | ${cells.join(' | ')} |`)
   }

@@ -1,6 +1,7 @@
 /// <reference types="vite/client" />
 import workerpool from 'workerpool'
 import { Keeper } from '../../../src/index.ts'
+import type { Handler } from './convert.ts'
 import poolWorker from './pool-worker.ts?worker&url'
 
 const SLOTS = 2
@@ -14,7 +15,7 @@ export interface Conversion {
 }
 
 /** Starts to convert the files, and returns a promise for each result, in any order. */
-type Start = (files: readonly File[]) => Promise<readonly Promise<Blob>[]>
+type Start = (handler: Handler, files: readonly File[]) => Promise<readonly Promise<Blob>[]>
 
 async function openQueue() {
   const queue = (await Keeper.open({ ensemble: 'photos' })).queue('photos')
@@ -22,23 +23,26 @@ async function openQueue() {
   return { queue, offer: () => queue.worker(module, { slots: SLOTS }) }
 }
 
+async function openPool(method: 'plain' | 'storing'): Promise<Start> {
+  const pool = workerpool.pool(poolWorker, { maxWorkers: SLOTS, workerOpts: { type: 'module' } })
+  return async (handler, files) => files.map(async (file) => pool.exec(method, [handler, file]))
+}
+
 /** Each does what a page does when it loads, before the user chooses files. */
 const CONTENDERS = {
-  async workerpool(): Promise<Start> {
-    const pool = workerpool.pool(poolWorker, { maxWorkers: SLOTS, workerOpts: { type: 'module' } })
-    return async (files) => files.map(async (file) => pool.exec('convert', [file]))
-  },
+  workerpool: () => openPool('plain'),
+  'by hand': () => openPool('storing'),
   async addAll(): Promise<Start> {
     const { queue, offer } = await openQueue()
-    return async (files) => {
+    return async (name, files) => {
       await offer()
-      return (await queue.addAll(files.map((input) => ({ name: 'convert', input })))).map((task) => task.result())
+      return (await queue.addAll(files.map((input) => ({ name, input })))).map((task) => task.result())
     }
   },
   async map(): Promise<Start> {
     const { queue, offer } = await openQueue()
-    return async (files) => {
-      const [job] = await Promise.all([queue.map('convert', files), offer()])
+    return async (name, files) => {
+      const [job] = await Promise.all([queue.map(name, files), offer()])
       const results = job.results()
       return files.map(async () => (await results.next()).value?.value)
     }
@@ -62,16 +66,21 @@ async function drawPhoto(): Promise<string> {
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
 }
 
-async function convertAll(name: keyof typeof CONTENDERS): Promise<Conversion> {
-  const start = await CONTENDERS[name]()
+let start: Start
+
+async function open(name: keyof typeof CONTENDERS): Promise<void> {
+  start = await CONTENDERS[name]()
+}
+
+async function convertAll(handler: Handler): Promise<Conversion> {
   const began = performance.now()
-  const results = await start([...(document.querySelector('input')?.files ?? [])])
+  const results = await start(handler, [...(document.querySelector('input')?.files ?? [])])
   await Promise.race(results)
   const firstResult = performance.now() - began
   const bytes = (await Promise.all(results)).reduce((sum, { size }) => sum + size, 0)
   return { took: performance.now() - began, firstResult, bytes }
 }
 
-const photos = { drawPhoto, convertAll }
+const photos = { drawPhoto, open, convertAll }
 export type PhotosPage = typeof photos
 Object.assign(window, { photos })

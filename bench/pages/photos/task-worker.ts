@@ -1,4 +1,4 @@
 import { serveTasks } from '../../../src/index.ts'
-import { convert } from './convert.ts'
+import { HANDLERS } from './convert.ts'
 
-serveTasks({ convert })
+serveTasks(HANDLERS)
