@@ -89,6 +89,7 @@ const PAUSE_MARKS = [
   'ended-early',
   'visitor-finds-nobody',
   'kept-for-a-returning-page',
+  'woke-alone-with-its-session',
   'holder-cut-off',
   'former-leader-resumes',
   'long-pause-restarted-server-visitor',

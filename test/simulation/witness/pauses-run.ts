@@ -40,6 +40,7 @@ interface Page {
  *   to another connection for twice that session's timeout, and has confirmed something before.
  * - P3: no session ends early if the new leader, or a page linked to it, still has its own.
  * - P4: after a long pause at such a server, a lone visitor finds none of the earlier sessions.
+ * - P5: a page that wakes alone after a long pause keeps its session.
  */
 export class PausesRun {
   readonly #scene: Scene
@@ -69,7 +70,10 @@ export class PausesRun {
       for (let n = 0; n < PAUSES; n++) {
         const random = scene.world.random('pauses')
         await this.#gather(random)
-        await (random.is(0.2) ? this.#resumeDuringElection(random) : this.#pause(random))
+        const kind = random.real()
+        if (kind < 0.15) await this.#resumeDuringElection(random)
+        else if (kind < 0.3) await this.#returnAlone(random)
+        else await this.#pause(random)
       }
     })
   }
@@ -129,6 +133,21 @@ export class PausesRun {
     if (sessionsAt(visitor).some((id) => this.#before.has(id)))
       throw new Violation('P4', `visitor ${visitor.id} finds sessions from before the pause`)
     scene.count('visitor-finds-nobody')
+  }
+
+  /** P5. A short timeout may pass before the page is elected, so such a session may be lost. */
+  async #returnAlone(random: Random): Promise<void> {
+    const scene = this.#scene
+    const sleeper = scene.nodes.find(({ replica }) => replica?.peer.role.kind === 'following')
+    if (sleeper === undefined) return
+    const { client } = (this.#pages.get(sleeper) as Page).member
+    for (const node of scene.nodes) this.#leave(node, node === sleeper ? 'sleep' : 'crash', 0, random)
+    await scene.pass(LONG_PAUSE)
+    this.#wake(sleeper)
+    await scene.pass(15_000)
+    if (client.state === 'connected') scene.count('woke-alone-with-its-session')
+    else if (client.sessionTimeout >= 10_000)
+      throw new Violation('P5', `${sleeper.id} wakes alone, and loses its session`)
   }
 
   /**
