@@ -1,6 +1,6 @@
 import text from 'virtual:worker/timers'
 import type { Clock, TimerOrder } from '../client/clock.ts'
-import { pageClock } from './page/clock.ts'
+import { pageClock } from '../tab/page/clock.ts'
 
 // Keep this on one line, so that every bundler detects the worker.
 const fromFile = (): Worker => new Worker(new URL('../../workers/timers.js', import.meta.url), { type: 'module' })

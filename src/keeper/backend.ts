@@ -6,10 +6,11 @@ import type { Connector } from '../client/frame-pipe.ts'
 import type { SessionHost } from '../client/hold-deadline.ts'
 import type { AskOffline } from '../client/offline-reads.ts'
 import type { FileKeeper } from '../files/api.ts'
-import type { Port } from '../transport/port-byte-channel.ts'
-import type { SetAsideCopies } from './admin/set-aside.ts'
+import type { LateNotice, RelayPort, SetAsideCopies } from '../tab/parts.ts'
 import type { Inspection, KeeperEvents } from './api.ts'
 import type { Invitation } from './joining/invitation-text.ts'
+
+export type { RelayPort }
 
 /** Receives the events that a keeper emits to the application. */
 export interface TabListener {
@@ -18,16 +19,9 @@ export interface TabListener {
   progress(progress: KeeperEvents['progress']): void
 }
 
-/** The connection for channel messages and RPC between this page and the replica that serves it. */
-export interface RelayPort {
-  readonly port: Port
-  /** Aborts when the replica is gone. Ports do not report that in every browser. */
-  readonly signal: AbortSignal
-}
-
 /**
- * Connects a keeper to whatever serves its session. That is its own replica (`Tab`, `ReopeningTab`,
- * and `MemberBackend` in Node), another page's replica (`ThinClient`), ZooKeeper servers
+ * Connects a keeper to whatever serves its session. That is its own replica (`tabBackend`, and
+ * `MemberBackend` in Node), another page's replica (`ThinClient`), ZooKeeper servers
  * (`ProxyClient`, and `ZooKeeperBackend` in Node), or a test's ensemble in memory (`MemoryPage`).
  */
 export interface Backend {
@@ -58,7 +52,7 @@ export interface Backend {
   /** The clock for the session's pings and for all timeouts of recipes. */
   readonly clock: Clock
   /** The notice to emit if the page waits long for a session. */
-  readonly lateNotice: { readonly code: 'NoQuorum' | 'Starting' | 'LinkFailed'; readonly message: string }
+  readonly lateNotice: LateNotice
   /** The error that ended this backend, or null while it runs. */
   readonly failure: KeeperError | null
   /** The store for the files of tasks. Absent if this page cannot store files. */

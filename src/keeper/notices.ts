@@ -1,13 +1,11 @@
 import type { ZnodeClient } from '../client/api.ts'
 import type { KeeperEvents } from './api.ts'
 import { backgroundChunk } from './lazy.ts'
+import type { TimedNotice } from './parts.ts'
 
 type Notice = KeeperEvents['notice']
 
 const KEPT = 50
-
-/** A notice with the time of its emission, `at`, in milliseconds since 1970. */
-export type TimedNotice = Notice & { readonly at: number }
 
 /** The codes of the notices that explain why a page is waiting for its session. */
 const WAITS: readonly Notice['code'][] = ['NoQuorum', 'Starting', 'FounderNeeded']

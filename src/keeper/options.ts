@@ -7,9 +7,9 @@ import { checkIceOption, refuse } from '../client/arguments.ts'
 import { checkOptions, type WrongNames, warn, warnOfLookalike } from '../client/known-options.ts'
 import { BroadcastChannelSignaling } from '../signaling/broadcast-channel.ts'
 import type { Signaling } from '../signaling/signaling.ts'
+import { urlOf } from '../tab/page/url.ts'
 import type { KeeperOpenOptions } from './api.ts'
 import { hostOf } from './host.ts'
-import { urlOf } from './page/url.ts'
 
 const NAME_LENGTH_MAX = 128
 /** The maximum length of a device name, in UTF-16 code units. */

@@ -1,6 +1,6 @@
 import { hasCode } from '../base/errors.ts'
+import { WorkerUnreachable } from '../tab/worker-host.ts'
 import { loadChunk } from './lazy.ts'
-import { WorkerUnreachable } from './tab/worker-host.ts'
 import { fromFile, type MakeWorker, workerFile } from './worker-file.ts'
 
 let make: MakeWorker = fromFile

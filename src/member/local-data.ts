@@ -184,7 +184,7 @@ async function clearFiles(ensemble: EnsembleId): Promise<void> {
 
 /**
  * Removes the localStorage entries in which pages note their open sessions, so that a later page
- * can end them after a crash (see keeper/tab/session-marks.ts).
+ * can end them after a crash (see tab/session-marks.ts).
  */
 function forgetSessionsOf(ensemble: EnsembleId): void {
   try {

@@ -253,7 +253,7 @@ test('the last message of a member reaches the client, which so learns that its 
     const { setUpClientSignaling } = (await load(
       '/src/keeper/joining/page-signaling.ts',
     )) as typeof import('../../src/keeper/joining/page-signaling.ts')
-    const { pageClock } = (await load('/src/keeper/page/clock.ts')) as typeof import('../../src/keeper/page/clock.ts')
+    const { pageClock } = (await load('/src/tab/page/clock.ts')) as typeof import('../../src/tab/page/clock.ts')
     const { ThinClientConnector } = (await load(
       '/src/mesh/thin-client-connector.ts',
     )) as typeof import('../../src/mesh/thin-client-connector.ts')

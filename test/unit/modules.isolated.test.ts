@@ -145,8 +145,11 @@ describe('files', () => {
     expect(findCircle(files, (path) => codeImportedBy(path).filter((one) => files.includes(one)))).toBeNull()
   })
 
-  test('of the task queue form no import circle of more than five, even with type imports', () => {
-    const files = product.filter((path) => moduleOf(path).startsWith('task'))
+  test.each([
+    ['the task queue', /^task/],
+    ['the keeper and its tab', /^(keeper|tab|lifecycle)$/],
+  ])('of %s form no import circle of more than five, even with type and lazy imports', (_, modules) => {
+    const files = product.filter((path) => modules.test(moduleOf(path)))
     const imports = new Map(files.map((path) => [path, resolved(path, imported(path))]))
     const reachable = new Map(files.map((path) => [path, reachableFrom(path, imports)]))
     const circleOf = (path: string): string[] =>

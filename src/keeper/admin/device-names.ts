@@ -4,8 +4,8 @@ import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { storedReplicas } from '../../member/local-data.ts'
 import type { Inspection, KeeperEvents } from '../api.ts'
-import type { Keeper } from '../keeper.ts'
 import { DEVICE_LENGTH_MAX } from '../options.ts'
+import type { Administered } from './administered.ts'
 
 /*
  * Stores and looks up the names that users give their devices (option `device`). There is one znode
@@ -49,7 +49,7 @@ export async function namesOf(
 }
 
 /** Resolves with the names of all named devices except this one. */
-export async function devicesElsewhere(keeper: Keeper): Promise<readonly string[]> {
+export async function devicesElsewhere(keeper: Administered): Promise<readonly string[]> {
   const { ensembleId } = await keeper.inspect()
   const here = await storedReplicas(keeper.ensemble, ensembleId as EnsembleId)
   const { children } = await keeper.getChildren(DEVICES).catch(() => ({ children: [] }))
@@ -91,7 +91,7 @@ export async function nameDevices(notice: Notice, client: ZnodeClient): Promise<
  * before that, to keep a new ensemble empty. If the ensemble turns out to duplicate another one of
  * the same name, it can be discarded only while it is empty.
  */
-export function keepName(name: string, keeper: Keeper): void {
+export function keepName(name: string, keeper: Administered): void {
   let named: ReplicaId | null = null
   const look = async (): Promise<void> => {
     const { ensemble, ensembleId, replica, links } = await keeper.inspect()

@@ -13,12 +13,12 @@ import { attempt } from '../../signaling/uncaught.ts'
 import { storageFailed } from '../../storage/database.ts'
 import { answered } from '../../storage/journal-files.ts'
 import { bootstrapLock } from '../../storage/names.ts'
+import { wait } from '../../tab/page/clock.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import { forgetGroup, isRemembered } from '../joining/remembered-groups.ts'
-import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere, usesServers } from '../options.ts'
-import { wait } from '../page/clock.ts'
-import { checkPlatform } from '../page/platform.ts'
+import { checkPlatform } from '../platform.ts'
+import type { Administered } from './administered.ts'
 import { devicesElsewhere } from './device-names.ts'
 import { resumeForgetting, sealIfForgotten, signOut } from './finish-forget.ts'
 import { runsElsewhere } from './other-pages.ts'
@@ -41,7 +41,7 @@ const RETRY = 250
 /** The maximum number of heirs that get a vote. */
 const VOTERS_MAX = 5
 
-type Open = (options: CheckedOptions) => Promise<Keeper>
+type Open = (options: CheckedOptions) => Promise<Administered>
 
 /**
  * Transfers the votes, closes all keepers and deletes the data. `open` opens a temporary keeper for
@@ -115,7 +115,7 @@ export async function deleteData(name: string): Promise<void> {
 /**
  * Opens a temporary keeper on this browser's stored data. Rejects if it gets no session in time.
  */
-async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
+async function openHere(options: CheckedOptions, open: Open): Promise<Administered> {
   let why = ''
   const late = AbortSignal.timeout(SEARCH_MAX)
   const signal = options.signal === undefined ? late : AbortSignal.any([options.signal, late])
@@ -137,7 +137,7 @@ async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
  * committed write, so other devices can continue from its log. During a change of voters (`joint`)
  * it may still lack some, so the result is false.
  */
-export async function votesAtServer(keeper: Keeper): Promise<boolean> {
+export async function votesAtServer(keeper: Administered): Promise<boolean> {
   const { ensembleId, voters, joint } = await keeper.inspect()
   return !joint && voters.length > 0 && voters.every((id) => isWitness(ensembleId as EnsembleId, id))
 }
@@ -146,7 +146,7 @@ export async function votesAtServer(keeper: Keeper): Promise<boolean> {
  * Resolves with the members in other browsers that are `linked` to this page, and those that are
  * `voting`.
  */
-async function heirsOf(keeper: Keeper): Promise<{ readonly linked: ReplicaId[]; readonly voting: ReplicaId[] }> {
+async function heirsOf(keeper: Administered): Promise<{ readonly linked: ReplicaId[]; readonly voting: ReplicaId[] }> {
   const { ensembleId, links, voters } = await keeper.inspect()
   const here = await storedReplicas(keeper.ensemble, ensembleId as EnsembleId)
   const linked = links.filter(({ peer, state }) => state === 'open' && !here.includes(peer)).map(({ peer }) => peer)
@@ -154,7 +154,7 @@ async function heirsOf(keeper: Keeper): Promise<{ readonly linked: ReplicaId[]; 
 }
 
 /** Waits up to `SEARCH_MAX` for links to heirs. Resolves with those heirs, or with none. */
-async function untilHeirs(keeper: Keeper, signal: AbortSignal | undefined): Promise<readonly ReplicaId[]> {
+async function untilHeirs(keeper: Administered, signal: AbortSignal | undefined): Promise<readonly ReplicaId[]> {
   for (const until = performance.now() + SEARCH_MAX; ; await wait(RETRY)) {
     const { linked } = await heirsOf(keeper)
     if (linked.length > 0 || performance.now() >= until) return linked
@@ -163,7 +163,7 @@ async function untilHeirs(keeper: Keeper, signal: AbortSignal | undefined): Prom
 }
 
 /** Builds the error for when there is no heir. It names the devices that could not continue. */
-async function theEnd(keeper: Keeper): Promise<KeeperError> {
+async function theEnd(keeper: Administered): Promise<KeeperError> {
   const devices = await devicesElsewhere(keeper)
   const whose =
     devices.length > 0
@@ -179,7 +179,7 @@ const refuse = (why: string): KeeperError =>
  * Waits up to `END_MAX` until no replica of these ensembles runs in this browser, except for that
  * of `keeper`. Resolves with false if one still runs then, as in a frozen page.
  */
-async function untilOthersEnd(ensembles: ReadonlySet<EnsembleId>, keeper: Keeper | null): Promise<boolean> {
+async function untilOthersEnd(ensembles: ReadonlySet<EnsembleId>, keeper: Administered | null): Promise<boolean> {
   const replica = keeper === null ? null : (await keeper.inspect()).replica
   const until = performance.now() + END_MAX
   for (const ensemble of ensembles) {
@@ -195,7 +195,7 @@ async function untilOthersEnd(ensembles: ReadonlySet<EnsembleId>, keeper: Keeper
  * of them leads already, nothing is needed: it has the whole log, and removes this page's vote when
  * the page closes.
  */
-async function giveVotes(keeper: Keeper, signal: AbortSignal | undefined): Promise<void> {
+async function giveVotes(keeper: Administered, signal: AbortSignal | undefined): Promise<void> {
   for (const until = performance.now() + GIVE_MAX; ; await wait(RETRY)) {
     signal?.throwIfAborted()
     const { linked, voting } = await heirsOf(keeper)

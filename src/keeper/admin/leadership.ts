@@ -3,7 +3,7 @@ import { KeeperError } from '../../base/errors.ts'
 import { isReplicaId, type ReplicaId } from '../../base/ids.ts'
 import { LIMITS } from '../../base/limits.ts'
 import { refuse } from '../../client/arguments.ts'
-import type { LastState } from '../tab/last-state.ts'
+import type { LastState } from '../../tab/last-state.ts'
 
 /** How long another member may take to become the leader, in milliseconds. */
 const STEP_DOWN_MS = 8000

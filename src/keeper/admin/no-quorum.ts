@@ -1,6 +1,6 @@
 import { KeeperError } from '../../base/errors.ts'
 import type { Started } from '../../replica/service/service-api.ts'
-import type { LastState } from '../tab/last-state.ts'
+import type { LastState } from '../../tab/last-state.ts'
 import { runsElsewhere } from './other-pages.ts'
 
 /**

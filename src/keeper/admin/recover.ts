@@ -4,11 +4,11 @@ import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { attempt } from '../../signaling/uncaught.ts'
+import { wait } from '../../tab/page/clock.ts'
 import type { Backend, TabListener } from '../backend.ts'
 import type { Entered } from '../joining/ensemble-finder.ts'
 import type { CheckedOptions } from '../options.ts'
-import { wait } from '../page/clock.ts'
-import { checkPlatform } from '../page/platform.ts'
+import { checkPlatform } from '../platform.ts'
 
 /** How long to wait before a worker is started again, in milliseconds. */
 const RETRY = 250

@@ -7,11 +7,8 @@ import type { PendingCall } from '../../client/call.ts'
 import { EventCursor } from '../../client/event-cursor.ts'
 import { offlineReadsFrom } from '../../client/offline-reads.ts'
 import { failure, Requests } from '../../client/requests.ts'
-import type { ReplicaService } from '../../replica/service/service-api.ts'
+import type { SetAsideCopies } from '../../tab/parts.ts'
 import type { OwnCopy } from '../api.ts'
-
-/** The worker's methods for copies. They reject with the worker's error, or if the worker dies. */
-export type SetAsideCopies = Pick<ReplicaService, 'copies' | 'answerFromCopy' | 'removeCopy'>
 
 /**
  * Calls `offer` for each copy that this browser has set aside, newest first. `held` gives access to

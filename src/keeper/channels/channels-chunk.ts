@@ -3,9 +3,9 @@
  * one of them.
  */
 import { uncaught } from '../../client/state-listeners.ts'
+import { watchVisibility } from '../../tab/page/lifecycle.ts'
 import { portByteChannel } from '../../transport/port-byte-channel.ts'
-import type { KeeperParts } from '../open-keeper.ts'
-import { watchVisibility } from '../page/lifecycle.ts'
+import type { KeeperParts } from '../parts.ts'
 import type { Subscription } from './channel.ts'
 import { RelayConnection } from './relay-connection.ts'
 import { RemoteCalls } from './remote-calls.ts'

@@ -2,7 +2,7 @@ import { KeeperError } from '../../base/errors.ts'
 import { LAST_MESSAGES_MAX } from '../../channels/limits.ts'
 import { toNodeName } from '../../recipes/node-name.ts'
 import { loadChunk, untilWorthRetrying } from '../lazy.ts'
-import type { KeeperParts } from '../open-keeper.ts'
+import type { KeeperParts } from '../parts.ts'
 import { Channel, type OpenSubscription } from './channel.ts'
 import type { Messaging } from './channels-chunk.ts'
 

@@ -3,8 +3,8 @@ import { statusOf } from '../../mesh/partners.ts'
 import { relayed } from '../../mesh/relay.ts'
 import { type AcceptorParts, ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
 import type { Started, WorkerEvent } from '../../replica/service/service-api.ts'
+import type { WorkerHost } from '../../tab/worker-host.ts'
 import type { clientFilesChunk } from '../lazy.ts'
-import type { WorkerHost } from '../tab/worker-host.ts'
 
 type State = Extract<WorkerEvent, { kind: 'changed' }>['state']
 

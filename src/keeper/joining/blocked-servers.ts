@@ -4,7 +4,7 @@ import { swallow } from '../../base/debug.ts'
 import { hasWebRtc, NO_WEBRTC } from '../../mesh/connection.ts'
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
-import { wait } from '../page/clock.ts'
+import { wait } from '../../tab/page/clock.ts'
 import { reportPermission } from './private-network.ts'
 
 /**

@@ -7,10 +7,10 @@ import { findEnsemble, findOrCreate } from '../../member/find-ensemble.ts'
 import { bootstrapMark, type SignalingSetup } from '../../member/signaling-setup.ts'
 import type { Started, StartOptions } from '../../replica/service/service-api.ts'
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
+import { wait } from '../../tab/page/clock.ts'
+import type { WorkerHost } from '../../tab/worker-host.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { CheckedOptions } from '../options.ts'
-import { wait } from '../page/clock.ts'
-import type { WorkerHost } from '../tab/worker-host.ts'
 
 /** A started Web Worker, and the ids and state of the replica that it runs. */
 export type Entered = readonly [WorkerHost, Started]

@@ -6,10 +6,10 @@ import { refuse } from '../../client/arguments.ts'
 import { checkOptions, warn } from '../../client/known-options.ts'
 import { uncaught } from '../../client/state-listeners.ts'
 import { attempt } from '../../signaling/uncaught.ts'
+import type { Administered } from '../admin/administered.ts'
 import { sealIfForgotten } from '../admin/finish-forget.ts'
 import { deleteData } from '../admin/forget.ts'
 import type { KeeperOpenOptions } from '../api.ts'
-import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, OPEN, warnOfUnused } from '../options.ts'
 import { storedChanges } from '../secret/stored-changes.ts'
 import {
@@ -34,8 +34,9 @@ export interface GroupOptions extends Omit<KeeperOpenOptions, 'ensemble' | 'role
   readonly onInvitation: (groups: { readonly invited: string; readonly current: string }) => boolean | Promise<boolean>
 }
 
-interface Keepers extends Pick<typeof Keeper, 'join'> {
-  readonly open: (options: CheckedOptions) => Promise<Keeper>
+interface Keepers<K> {
+  readonly join: (invitation: string, options: object) => Promise<K>
+  readonly open: (options: CheckedOptions) => Promise<K>
 }
 
 /** The valid options, each with names that users may write by mistake. */
@@ -49,7 +50,7 @@ const GUEST_LINK = {
 } as const
 
 /** Opens the group from the URL's invitation, or else the remembered group, or else a new one. */
-export async function openGroup(given: GroupOptions, keepers: Keepers): Promise<Keeper> {
+export async function openGroup<K extends Administered>(given: GroupOptions, keepers: Keepers<K>): Promise<K> {
   const { name, onInvitation, ...options } = checkOptions(given, GROUP)
   if (typeof name !== 'string' || name.length < 1 || name.length > NAME_LENGTH_MAX)
     throw refuse('name', `must be a string of 1 to ${NAME_LENGTH_MAX} characters`)
@@ -77,7 +78,7 @@ export async function openGroup(given: GroupOptions, keepers: Keepers): Promise<
     isNew: true,
   }
   if (groupsAt(key).length === 0) store(key, [group])
-  const open = ({ ensemble, secret, invitation, isNew }: Group): Promise<Keeper> =>
+  const open = ({ ensemble, secret, invitation, isNew }: Group): Promise<K> =>
     invitation === undefined
       ? keepers.open({
           ...checkOpenOptions({ ...own, ensemble, secret: secret ?? null }),
@@ -118,12 +119,12 @@ const isEntry = (a: Group, b: Group): boolean => a.ensemble === b.ensemble && a.
  * may delete the group's data, only if this browser has no valid secret. `tried` are the entries
  * that have failed.
  */
-async function openRemembered(
+async function openRemembered<K extends Administered>(
   key: string,
   group: Group,
-  open: (group: Group) => Promise<Keeper>,
+  open: (group: Group) => Promise<K>,
   tried: readonly Group[] = [],
-): Promise<Keeper> {
+): Promise<K> {
   const { ensemble } = group
   const without = (entry: Group): Group[] => groupsAt(key).filter((one) => !isEntry(one, entry))
   try {

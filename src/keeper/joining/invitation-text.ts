@@ -5,8 +5,8 @@ import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import type { SignalingSetup } from '../../member/signaling-setup.ts'
+import { urlOf } from '../../tab/page/url.ts'
 import { DEVICE_LENGTH_MAX } from '../options.ts'
-import { urlOf } from '../page/url.ts'
 
 /**
  * The data that a page needs to become a member (which runs a replica), a client (which has only a

@@ -1,6 +1,9 @@
 import { type Connection, type OpenConnection, STEPS_MAX } from '../../mesh/connection.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
-import { webRtcChunk } from '../lazy.ts'
+import { loadChunk } from '../load-chunk.ts'
+
+export const webRtcChunk = (): Promise<typeof import('../../mesh/rtc-connection.ts')> =>
+  loadChunk('WebRTC', import('../../mesh/rtc-connection.ts'))
 
 /**
  * Returns a factory of WebRTC connections that loads the WebRTC code lazily, because tabs of one

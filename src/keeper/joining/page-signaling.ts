@@ -1,27 +1,23 @@
 import { swallow } from '../../base/debug.ts'
 import { mismatchTopic, type SignalingNotice, type SignalingSetup } from '../../member/signaling-setup.ts'
 import type { MeshOptions } from '../../mesh/mesh-api.ts'
-import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
+import { PortExchange } from '../../mesh/port-exchange.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { PlainSignaling } from '../../signaling/plain-signaling.ts'
-import { networkChunk, webRtcChunk } from '../lazy.ts'
+import type { TabSignaling } from '../../tab/parts.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
-import type { LinkStatus } from './blocked-servers.ts'
+import { networkChunk } from './lazy-network.ts'
+import { webRtcChunk } from './lazy-webrtc.ts'
 import type { ClientTopic } from './network-chunk.ts'
 
 /**
  * The signaling of a page with a replica: how it finds other members, and how thin clients (pages
  * without a replica) find it.
  */
-export interface PageSignaling extends SignalingSetup {
+export interface PageSignaling extends TabSignaling {
   readonly clients: ClientTopic
-  /** Returns why the page has no link to other browsers, or null if no cause is known. */
-  readonly failedStep?: (links: LinkStatus) => string | null
   /** Resolves with true if this browser has ever begun to change the ensemble's secret. */
   readonly hasChanges?: () => Promise<boolean>
-  /** Links to other pages of this browser, without a network. */
-  readonly exchange: Exchange
-  readonly iceServers: MeshOptions['iceServers']
 }
 
 /** The signaling of a page without a replica. */

@@ -5,11 +5,11 @@ import { type EnsembleId, familyOf } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { attempt } from '../../signaling/uncaught.ts'
+import { wait } from '../../tab/page/clock.ts'
+import type { Administered } from '../admin/administered.ts'
 import { votesAtServer } from '../admin/forget.ts'
 import { networkChunk } from '../joining/lazy-network.ts'
-import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, isSignaling } from '../options.ts'
-import { wait } from '../page/clock.ts'
 import { withAdvice } from './advice.ts'
 import { spaceFor } from './free-space.ts'
 import { Handover, untilReplaced } from './handover.ts'
@@ -48,13 +48,13 @@ const isSame = (a: Secret | undefined, b: Secret): boolean => typeof a === typeo
  *
  * `opened` are the options of the current keeper, and `close` closes it.
  */
-export async function changeSecret(
-  keeper: Keeper,
+export async function changeSecret<K extends Administered>(
+  keeper: K,
   opened: CheckedOptions,
   given: ChangeSecretOptions,
-  open: (options: CheckedOptions) => Promise<Keeper>,
+  open: (options: CheckedOptions) => Promise<K>,
   close: () => Promise<void>,
-): Promise<Keeper> {
+): Promise<K> {
   const { secret, signal } = checkOptions(given, CHANGE)
   if (secret === undefined || secret === null) throw refuse('secret', 'must be a password, or 16 to 64 bytes')
   const { join: _, fork: __, signal: ___, ...same } = opened
@@ -72,7 +72,7 @@ export async function changeSecret(
   const child = begun?.child ?? ((familyOf(parent) + toHex(crypto.getRandomValues(new Uint8Array(8)))) as EnsembleId)
   const isCommitted = begun !== undefined && begun.needs === undefined
   const change = isCommitted ? begun : { parent, child, secrets: { old, next: secret }, needs: await spaceFor(tree) }
-  let changed: Keeper
+  let changed: K
   try {
     const key = await beginChange(change, options)
     // The session ends first, so that its locks and tasks are free in the fork.

@@ -1,23 +1,32 @@
 import { expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
-import { ReopeningTab } from '../../../src/keeper/tab/reopening-tab.ts'
-import type { Tab } from '../../../src/keeper/tab/tab.ts'
+import type { ZnodeClient } from '../../../src/client/api.ts'
+// The calls load this chunk, which must not count towards a test's time limit.
+import '../../../src/keeper/background-chunk.ts'
+import type { Backend } from '../../../src/keeper/backend.ts'
+import { tabBackend } from '../../../src/keeper/tab-backend.ts'
+import { ReopeningTab } from '../../../src/tab/reopening-tab.ts'
+import type { Tab } from '../../../src/tab/tab.ts'
 
 const CLOSED = new KeeperError('Closed', 'The replica of this page has ended.')
 
 function tabThat(answer: () => Promise<unknown>): Tab {
-  const copies = { copies: answer, removeCopy: answer }
+  const replica = { inspect: answer, copies: answer }
   const lifecycle = { join: async () => undefined, releaseSession: () => undefined }
-  return { inspect: answer, invitation: answer, copies, started: {}, failure: null, ...lifecycle } as unknown as Tab
+  return { replica, expectMember: answer, started: {}, failure: null, ...lifecycle } as unknown as Tab
 }
 
-const reopening = (...tabs: Tab[]): Promise<ReopeningTab> =>
-  ReopeningTab.open({ start: async () => tabs.shift() as Tab, isIrreplaceable: () => false, notice: () => undefined })
+async function reopening(...tabs: Tab[]): Promise<Backend> {
+  const start = async (): Promise<Tab> => tabs.shift() as Tab
+  return tabBackend(await ReopeningTab.open({ start, isIrreplaceable: () => false, notice: () => undefined }), 'e')
+}
 
-const CALLS: Readonly<Record<string, (tab: ReopeningTab) => Promise<unknown>>> = {
-  inspect: (tab) => tab.inspect(),
-  invitation: (tab) => tab.invitation('member'),
-  copies: (tab) => tab.copies.copies(),
+const inspect = (backend: Backend): Promise<unknown> => backend.inspect({} as ZnodeClient)
+
+const CALLS: Readonly<Record<string, (backend: Backend) => Promise<unknown> | undefined>> = {
+  inspect,
+  invitation: (backend) => backend.invitation('member'),
+  copies: (backend) => backend.copies?.copies(),
 }
 
 test.each(Object.entries(CALLS))('%s is repeated if the replica restarts during the call', async (_, call) => {
@@ -25,17 +34,12 @@ test.each(Object.entries(CALLS))('%s is repeated if the replica restarts during 
     first.onstop?.({ kind: 'failed', error: CLOSED })
     throw CLOSED
   })
-  expect(
-    await call(
-      await reopening(
-        first,
-        tabThat(async () => 'second'),
-      ),
-    ),
-  ).toBe('second')
+  const answer = new Error('the answer of the second replica')
+  const second = tabThat(() => Promise.reject(answer))
+  await expect(call(await reopening(first, second))).rejects.toBe(answer)
 })
 
 test('a call rejects if the replica has ended permanently', async () => {
   const ended = tabThat(() => Promise.reject(CLOSED))
-  await expect((await reopening(ended)).inspect()).rejects.toBe(CLOSED)
+  await expect(inspect(await reopening(ended))).rejects.toBe(CLOSED)
 })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import { type InvitationOptions, invite as inviteBy, joining } from '../../../src/keeper/joining/invitation.ts'
 import { invitationLink, readInvitation, writeInvitation } from '../../../src/keeper/joining/invitation-text.ts'
-import type { KeeperParts } from '../../../src/keeper/open-keeper.ts'
+import type { KeeperParts } from '../../../src/keeper/parts.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 
 const invite = (backend: Pick<KeeperParts['backend'], 'invitation'>, options: InvitationOptions, device?: string) =>

@@ -1,6 +1,6 @@
 import type { Sessions } from '../../../src/client/sessions.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
-import type { KeeperParts } from '../../../src/keeper/open-keeper.ts'
+import type { KeeperParts } from '../../../src/keeper/parts.ts'
 import type { QueueContext } from '../../../src/task-model/queue-context.ts'
 
 /** A keeper with the session of a test, because `Keeper.open` needs a browser. */

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { reportWait } from '../../../src/keeper/tab/start-wait.ts'
+import { reportWait } from '../../../src/tab/start-wait.ts'
 
 afterEach(() => void vi.useRealTimers())
 

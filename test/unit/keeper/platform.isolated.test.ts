@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { checkPlatform } from '../../../src/keeper/page/platform.ts'
+import { checkPlatform } from '../../../src/keeper/platform.ts'
 
 beforeEach(() => {
   vi.stubGlobal('document', {})

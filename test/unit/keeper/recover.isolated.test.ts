@@ -6,7 +6,7 @@ const backends = vi.hoisted((): unknown[] => [])
 /** A backend whose ensemble has lost its quorum for good. */
 vi.mock('../../../src/keeper/clients/proxy-client.ts', async () => {
   const { Standalone } = await import('../../fixtures/standalone.ts')
-  const { pageClock } = await import('../../../src/keeper/page/clock.ts')
+  const { pageClock } = await import('../../../src/tab/page/clock.ts')
   class ProxyClient {
     readonly clock = pageClock
     readonly connect = new Standalone().connect

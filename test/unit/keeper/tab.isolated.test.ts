@@ -3,11 +3,12 @@ import { KeeperError } from '../../../src/base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { PageSignaling } from '../../../src/keeper/joining/page-signaling.ts'
 import { checkOpenOptions } from '../../../src/keeper/options.ts'
-import { type Stop, Tab } from '../../../src/keeper/tab/tab.ts'
-import type { WorkerHost } from '../../../src/keeper/tab/worker-host.ts'
+import { createTab } from '../../../src/keeper/tab-backend.ts'
 import type { WorkerEvent } from '../../../src/replica/service/service-api.ts'
 import { PlainSignaling } from '../../../src/signaling/plain-signaling.ts'
 import type { Signaling } from '../../../src/signaling/signaling.ts'
+import type { Stop } from '../../../src/tab/tab.ts'
+import type { WorkerHost } from '../../../src/tab/worker-host.ts'
 
 afterEach(() => vi.unstubAllGlobals())
 
@@ -74,7 +75,7 @@ function pageOf(
   }
   const silent = { ensemble: () => undefined, notice: () => undefined, progress: () => undefined }
   const options = { ...checkOpenOptions({ ensemble: 'e' }), ...(more.join ? { join: more.join } : {}) }
-  const tab = new Tab(host as unknown as WorkerHost, started, options, setup, silent)
+  const tab = createTab(host as unknown as WorkerHost, started, options, setup, silent)
   const leave = (persisted: boolean) => tab.leave({ persisted })
   return { tab, joined, said, leave, died, host, setup }
 }

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import { withOwnWorker } from '../../../src/keeper/own-worker.ts'
-import { WorkerUnreachable } from '../../../src/keeper/tab/worker-host.ts'
 import { fromFile, keepWorkerScript, type MakeWorker, workerFile } from '../../../src/keeper/worker-file.ts'
+import { WorkerUnreachable } from '../../../src/tab/worker-host.ts'
 
 test('after a freeze, the worker starts from its copy, and from the file only if the copy is forbidden', async () => {
   const fromCopy: MakeWorker = () => fromFile()

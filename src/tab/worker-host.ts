@@ -1,16 +1,16 @@
 import * as Comlink from 'comlink'
-import { BUILD } from '../../base/build.ts'
-import { FREEZE_HOLD_MS, SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
-import { debug, swallow } from '../../base/debug.ts'
-import { isWebKit } from '../../base/engine.ts'
-import { abortedBySignal, KeeperError } from '../../base/errors.ts'
-import { Lifetime } from '../../base/lifetime.ts'
-import { directPorts } from '../../client/direct-ports.ts'
-import type { PipePort } from '../../client/port-pipe.ts'
-import type { FileKeeper } from '../../files/api.ts'
-import type { filesBehind } from '../../files/port.ts'
-import { onPageEvent } from '../../lifecycle/page-events.ts'
-import { type Answering, type Reply, restoreError, restoreThrown } from '../../replica/service/reply.ts'
+import { BUILD } from '../base/build.ts'
+import { FREEZE_HOLD_MS, SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../base/closing-timeouts.ts'
+import { debug, swallow } from '../base/debug.ts'
+import { isWebKit } from '../base/engine.ts'
+import { abortedBySignal, KeeperError } from '../base/errors.ts'
+import { Lifetime } from '../base/lifetime.ts'
+import { directPorts } from '../client/direct-ports.ts'
+import type { PipePort } from '../client/port-pipe.ts'
+import type { FileKeeper } from '../files/api.ts'
+import type { filesBehind } from '../files/port.ts'
+import { onPageEvent } from '../lifecycle/page-events.ts'
+import { type Answering, type Reply, restoreError, restoreThrown } from '../replica/service/reply.ts'
 import type {
   EstimateRequest,
   EventMessage,
@@ -21,12 +21,11 @@ import type {
   UncaughtNotice,
   WaitNotice,
   WorkerEvent,
-} from '../../replica/service/service-api.ts'
-import { answerProbes } from '../../storage/answer-probes.ts'
-import type { KeeperEvents } from '../api.ts'
-import { startupChunk } from '../lazy-startup.ts'
-import { suspendsWorkers } from '../page/leaving.ts'
-import { nextTurn } from '../page/next-turn.ts'
+} from '../replica/service/service-api.ts'
+import { answerProbes } from '../storage/answer-probes.ts'
+import { suspendsWorkers } from './page/leaving.ts'
+import { nextTurn } from './page/next-turn.ts'
+import type { TabNotice, TabParts } from './parts.ts'
 import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
 
@@ -198,9 +197,9 @@ export class WorkerHost {
   }
 
   /** Resolves with this browser's store of task files, which lives in the worker. */
-  async files(): Promise<FileKeeper> {
+  async files(load: TabParts['loadFiles']): Promise<FileKeeper> {
     // Even the import of a loaded chunk takes about a millisecond, so only the first calls make one.
-    return this.#files ?? startupChunk().then((chunk) => this.#files ?? this.#connectFiles(chunk.filesBehind))
+    return this.#files ?? load().then((chunk) => this.#files ?? this.#connectFiles(chunk.filesBehind))
   }
 
   #connectFiles(proxyFor: typeof filesBehind): FileKeeper {
@@ -341,7 +340,7 @@ const workerFailed = (why: string, cause?: unknown): KeeperError =>
   new KeeperError('WorkerFailed', `The replica's worker failed. ${why}`, { cause })
 
 /** Returns the notice code for the error that killed the worker. */
-export const noticeCode = (error: KeeperError): KeeperEvents['notice']['code'] =>
+export const noticeCode = (error: KeeperError): TabNotice['code'] =>
   error.code === 'StorageFailed' || error.code === 'UpdateNeeded' || error.code === 'WrongSecret'
     ? error.code
     : 'WorkerFailed'

@@ -37,9 +37,9 @@ afterEach(() => {
 /** A page that is hidden at 0, and does not run until the test calls `look`. */
 async function hiddenPage({ isAlone = false } = {}) {
   vi.resetModules()
-  const { HeldSession } = await import('../../../src/keeper/tab/held-session.ts')
-  const { StopDetector } = await import('../../../src/keeper/tab/stop-detector.ts')
-  const { marksOfOthers } = await import('../../../src/keeper/tab/session-marks.ts')
+  const { HeldSession } = await import('../../../src/tab/held-session.ts')
+  const { StopDetector } = await import('../../../src/tab/stop-detector.ts')
+  const { marksOfOthers } = await import('../../../src/tab/session-marks.ts')
   const session = new HeldSession(ENSEMBLE, ID)
   session.mark('open')
   const detector = new StopDetector()
@@ -53,7 +53,7 @@ async function hiddenPage({ isAlone = false } = {}) {
 /** Runs another page for `ms` milliseconds. Returns the times at which it has ended the session. */
 async function otherPage(ms: number, isSilent = (): boolean => true): Promise<number[]> {
   vi.resetModules()
-  const { StoppedSessions } = await import('../../../src/keeper/tab/stopped-sessions.ts')
+  const { StoppedSessions } = await import('../../../src/tab/stopped-sessions.ts')
   const times: number[] = []
   const replica = {
     isSilent: () => new Promise<void>((resolve) => setTimeout(resolve, PROBE_MS)).then(isSilent),

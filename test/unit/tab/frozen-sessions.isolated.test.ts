@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import { sessionLock } from '../../../src/base/liveness-locks.ts'
-import { FrozenSessions } from '../../../src/keeper/tab/frozen-sessions.ts'
+import { FrozenSessions } from '../../../src/tab/frozen-sessions.ts'
 
 const ENSEMBLE = 'a'.repeat(32) as EnsembleId
 const LOCK = sessionLock(ENSEMBLE, '1'.repeat(16))

@@ -1,7 +1,7 @@
-import { KeeperError } from '../../base/errors.ts'
-import { hasWebRtc } from '../../mesh/connection.ts'
-import type { KeeperOpenOptions } from '../api.ts'
-import { isOwnSignaling, usesServers } from '../options.ts'
+import { KeeperError } from '../base/errors.ts'
+import { hasWebRtc } from '../mesh/connection.ts'
+import type { KeeperOpenOptions } from './api.ts'
+import { isOwnSignaling, usesServers } from './options.ts'
 
 const IN_TESTS = 'In a unit test, open keepers with TestEnsemble from tabkeeper/testing.'
 const IN_NODE = 'In Node, pass the option `host`: see nodeHost in tabkeeper/node.'

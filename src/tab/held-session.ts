@@ -1,5 +1,5 @@
-import type { EnsembleId } from '../../base/ids.ts'
-import { sessionLock } from '../../base/liveness-locks.ts'
+import type { EnsembleId } from '../base/ids.ts'
+import { sessionLock } from '../base/liveness-locks.ts'
 import { holdLock } from './page-locks.ts'
 import { forgetSessions, markHidden, markOf, markSession, type SessionMark } from './session-marks.ts'
 

@@ -1,34 +1,23 @@
-import { PAGEHIDE_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
-import { swallow } from '../../base/debug.ts'
-import { KeeperError } from '../../base/errors.ts'
-import { type EnsembleId, type ReplicaId, type SessionId, sessionToHex } from '../../base/ids.ts'
-import type { Uptime } from '../../base/uptime.ts'
-import type { FramePipe } from '../../client/frame-pipe.ts'
-import type { AskOffline } from '../../client/offline-reads.ts'
-import { portPipe } from '../../client/port-pipe.ts'
-import type { FileKeeper } from '../../files/api.ts'
-import { onPageEvent } from '../../lifecycle/page-events.ts'
-import { Member } from '../../member/member.ts'
-import type { PageVote } from '../../member/server-log/page-vote.ts'
-import { hasWebRtc, type OpenConnection } from '../../mesh/connection.ts'
-import { restoreError } from '../../replica/service/reply.ts'
-import type { Started, WorkerEvent } from '../../replica/service/service-api.ts'
-import type { SetAsideCopies } from '../admin/set-aside.ts'
-import type { Inspection } from '../api.ts'
-import type { Backend, RelayPort, TabListener } from '../backend.ts'
-import type { ThinClientServer } from '../clients/thin-client-server.ts'
-import type { Invitation } from '../joining/invitation-text.ts'
-import { lazyWebRtc } from '../joining/lazy-webrtc.ts'
-import type { PageSignaling } from '../joining/page-signaling.ts'
-import { backgroundChunk, clientFilesChunk } from '../lazy.ts'
-import { startupChunk } from '../lazy-startup.ts'
-import type { CheckedOptions } from '../options.ts'
-import { pageClock } from '../page/clock.ts'
-import { mayBeStopped, watchVisibility } from '../page/lifecycle.ts'
+import { PAGEHIDE_HOLD_MS, WORKER_EXIT_MS } from '../base/closing-timeouts.ts'
+import { swallow } from '../base/debug.ts'
+import { KeeperError } from '../base/errors.ts'
+import { type SessionId, sessionToHex } from '../base/ids.ts'
+import type { Uptime } from '../base/uptime.ts'
+import type { FramePipe } from '../client/frame-pipe.ts'
+import { portPipe } from '../client/port-pipe.ts'
+import type { FileKeeper } from '../files/api.ts'
+import { onPageEvent } from '../lifecycle/page-events.ts'
+import { Member } from '../member/member.ts'
+import type { PageVote } from '../member/server-log/page-vote.ts'
+import type { Mesh } from '../mesh/mesh.ts'
+import { restoreError } from '../replica/service/reply.ts'
+import type { Started, WorkerEvent } from '../replica/service/service-api.ts'
 import { FrozenSessions } from './frozen-sessions.ts'
 import { HeldSession } from './held-session.ts'
 import { LastState } from './last-state.ts'
+import { mayBeStopped, watchVisibility } from './page/lifecycle.ts'
 import { watchLock } from './page-locks.ts'
+import type { LateNotice, RelayPort, TabParts, ThinClients } from './parts.ts'
 import { forgetSessions, markCrashed, markEnding } from './session-marks.ts'
 import { StoppedSessions } from './stopped-sessions.ts'
 import type { WorkerHost } from './worker-host.ts'
@@ -40,7 +29,7 @@ export type Stop = { readonly kind: 'otherLogNeeded' | 'failed' | 'died'; readon
 const RETRY_MS = 1000
 
 /**
- * The backend of a page that runs its own replica. It ties together the replica's worker
+ * One run of a page's replica. It ties together the replica's worker
  * (`WorkerHost`), the links to other members (`Member`, whose `mesh` holds the connections), and
  * the Web Lock of the page's session. It also serves thin clients, which are pages without a
  * replica.
@@ -50,10 +39,8 @@ const RETRY_MS = 1000
  * that the others need not wait for a timeout. A *server log* is the copy of the ensemble's log
  * that a signaling server may store.
  */
-export class Tab implements Backend {
+export class Tab {
   readonly id: string
-  readonly keptByHost = true
-  readonly clock = pageClock
   /** Called before the tab ends because its replica has stopped by itself. */
   onstop: ((stop: Stop) => void) | null = null
   /** Receives the worker's confirmations of the session. See `HoldDeadline.confirmed`. */
@@ -72,11 +59,10 @@ export class Tab implements Backend {
    */
   left: Promise<void> | null = null
   readonly #host: WorkerHost
-  /** The replica's identity, and what the worker found in storage when it started. */
+  /** The worker's methods. */
+  readonly replica: WorkerHost['replica']
   readonly started: Started
-  readonly #options: CheckedOptions
-  readonly #signaling: PageSignaling
-  readonly #listener: TabListener
+  readonly #parts: TabParts
   readonly #member: Member
   /**
    * A signaling server that stores the log can count as a voter. This object tracks the page's
@@ -84,14 +70,14 @@ export class Tab implements Backend {
    * `vote.expectOthers` records that other devices are expected, which allows the vote to move from
    * this browser to the server.
    */
-  readonly #vote: PageVote | undefined
+  readonly vote: PageVote | undefined
   /** Aborts when the tab has ended. */
   readonly #over = new AbortController()
   /** Connections of this page's client. */
   readonly #pipes = new Set<FramePipe>()
-  readonly #state = new LastState()
+  readonly state = new LastState()
   /** Null until the replica is serving and the code for thin clients has loaded. */
-  #thinClients: ThinClientServer | null = null
+  #thinClients: ThinClients | null = null
   #loadsThinClients = false
   /** The reason why the tab has ended, or null while it runs. */
   #why: KeeperError | null = null
@@ -109,26 +95,20 @@ export class Tab implements Backend {
    */
   #ticked = (): void => undefined
 
-  constructor(
-    host: WorkerHost,
-    started: Started,
-    options: CheckedOptions,
-    signaling: PageSignaling,
-    listener: TabListener,
-  ) {
+  constructor(host: WorkerHost, parts: TabParts) {
+    const { started, options, signaling, listener, openConnection } = parts
     this.#host = host
+    this.replica = host.replica
     this.started = started
     this.holdsData = !started.empty
-    this.#options = options
-    this.#signaling = signaling
-    this.#listener = listener
+    this.#parts = parts
     this.#frozenSessions = new FrozenSessions(started.ensemble, host.replica)
-    const isServing = (): boolean => this.#why === null && this.#state.now?.serving === true
+    const isServing = (): boolean => this.#why === null && this.state.now?.serving === true
     this.#stoppedSessions = mayBeStopped() ? new StoppedSessions(started.ensemble, host.replica, isServing) : null
     markEnding(started.endedSessions)
     this.id = String(started.replica)
     const { exchange, iceServers } = signaling
-    this.#vote = signaling.vote?.(started, options, host.replica, listener.notice)
+    this.vote = signaling.vote?.(started, options, host.replica, listener.notice)
     // The worker's methods through which `Member` writes the server log, and reads it back.
     const { nextRecord, setRecordsAside, lacksRecords, findKnownRecord, takeRecords } = host.replica
     const { snapshotBytes, beginSnapshot, nextSnapshotPiece } = host.replica
@@ -139,13 +119,13 @@ export class Tab implements Backend {
       log: {
         ...{ nextRecord, setRecordsAside, lacksRecords, findKnownRecord, takeRecords },
         ...{ snapshotBytes, beginSnapshot, nextSnapshotPiece },
-        vote: this.#vote?.vote,
+        vote: this.vote?.vote,
       },
       exchange,
       iceServers,
-      openConnection: hasWebRtc() ? this.#openConnection : null,
+      openConnection,
       notice: (code, message, peer, ends) => {
-        if (code === 'NoQuorum' && this.#vote !== undefined) return this.#vote.noQuorum(message, peer)
+        if (code === 'NoQuorum' && this.vote !== undefined) return this.vote.noQuorum(message, peer)
         listener.notice({
           code,
           message,
@@ -171,15 +151,14 @@ export class Tab implements Backend {
    * The notice that explains why the page still has no session after a long wait. If the replica is
    * not `looking`, it has found a leader and is catching up.
    */
-  get lateNotice(): Backend['lateNotice'] {
-    const yet = `No session with the ensemble "${this.#options.ensemble}" yet: `
-    if (this.#state.now?.role !== 'looking')
-      return { code: 'Starting', message: `${yet}this page is loading its data.` }
+  get lateNotice(): LateNotice {
+    const yet = `No session with the ensemble "${this.#parts.options.ensemble}" yet: `
+    if (this.state.now?.role !== 'looking') return { code: 'Starting', message: `${yet}this page is loading its data.` }
     const general = {
       code: 'NoQuorum',
-      message: `${yet}${this.#signaling.failedStep?.(this.#member.mesh.status()) ?? 'too few of its voters are reachable for a quorum.'}`,
+      message: `${yet}${this.signaling.failedStep?.(this.mesh.status()) ?? 'too few of its voters are reachable for a quorum.'}`,
     } as const
-    return this.#vote?.late(general) ?? general
+    return this.vote?.late(general) ?? general
   }
 
   /** The reason why the tab has ended, or null while it runs. */
@@ -190,17 +169,25 @@ export class Tab implements Backend {
   /** True if no other tab is linked, and no other device can continue without this browser. */
   get isAlone(): boolean {
     if (this.hasSibling) return false
-    const state = this.#state.now
-    return !this.#signaling.acrossBrowsers || (state?.role === 'leading' && state.voters.join() === this.id)
+    const state = this.state.now
+    return !this.signaling.acrossBrowsers || (state?.role === 'leading' && state.voters.join() === this.id)
+  }
+
+  get mesh(): Mesh {
+    return this.#member.mesh
+  }
+
+  get signaling(): TabParts['signaling'] {
+    return this.#parts.signaling
   }
 
   keepSession(session: SessionId | null, hasHolds: boolean, age?: number): void {
     const confirmedAt = age === undefined ? undefined : Date.now() - age
-    if (!this.#over.signal.aborted) void this.#host.replica.keepSession(session, hasHolds, confirmedAt)
+    if (!this.#over.signal.aborted) void this.replica.keepSession(session, hasHolds, confirmedAt)
   }
 
   isSessionAlive(): Promise<boolean> {
-    return this.#host.replica.isSessionAlive().catch(swallow(false))
+    return this.replica.isSessionAlive().catch(swallow(false))
   }
 
   /** Announces this replica to the other members. */
@@ -212,13 +199,13 @@ export class Tab implements Backend {
   /** Waits until the replica is serving, and opens a connection to it for this page's client. */
   readonly connect = async (): Promise<FramePipe> => {
     for (;;) {
-      await this.#state.until((state) => state.serving, RETRY_MS).catch(swallow())
+      await this.state.until((state) => state.serving, RETRY_MS).catch(swallow())
       if (this.#why !== null) throw new KeeperError('SessionExpired', this.#why.message, { cause: this.#why })
       const { port1, port2 } = this.#host.clientChannel()
       const pipe = portPipe(port1)
       this.#pipes.add(pipe)
       try {
-        await this.#host.replica.connectClient(port2, 'page')
+        await this.replica.connectClient(port2, 'page')
         return pipe
       } catch (error) {
         this.#pipes.delete(pipe)
@@ -226,7 +213,7 @@ export class Tab implements Backend {
         if (!(error instanceof KeeperError && error.code === 'ConnectionLoss')) throw error
         // The cached state was stale. Correct it, so that the loop waits for the worker's next
         // event, which arrives sooner than any timer of a hidden page.
-        this.#state.correct({ serving: false })
+        this.state.correct({ serving: false })
       }
     }
   }
@@ -234,23 +221,13 @@ export class Tab implements Backend {
   /** Opens the port for channel messages and RPC between this page and its replica. */
   readonly connectRelay = async (session: SessionId, ticked: () => void): Promise<RelayPort> => {
     const { port1: port, port2 } = new MessageChannel()
-    await this.#host.replica.connectRelay(port2, sessionToHex(session))
+    await this.replica.connectRelay(port2, sessionToHex(session))
     this.#ticked = ticked
     return { port: port as unknown as RelayPort['port'], signal: this.#over.signal }
   }
 
-  /** Answers reads from the replica's own tree while the client has no connection. */
-  get askOffline(): AskOffline {
-    return this.#host.replica.answerOffline
-  }
-
-  /** The copies of old trees that the replica has saved before it replaced its data. */
-  get copies(): SetAsideCopies {
-    return this.#host.replica
-  }
-
   openFiles(): Promise<FileKeeper> {
-    return this.#host.files()
+    return this.#host.files(this.#parts.loadFiles)
   }
 
   /**
@@ -260,18 +237,18 @@ export class Tab implements Backend {
   async holdSession(id: string): Promise<void> {
     if (this.#why !== null) return
     const before = this.session
-    void this.#host.replica.holdsSession(id)
-    if (this.#stoppedSessions !== null) void this.#host.replica.answerProbes(id)
+    void this.replica.holdsSession(id)
+    if (this.#stoppedSessions !== null) void this.replica.answerProbes(id)
     const session = before?.id === id && before.isHeld ? before : new HeldSession(this.started.ensemble, id)
     this.session = session
     if (before !== null && before.id !== id) {
       before.replaced()
-      void this.#host.replica.sessionEnded(before.id)
+      void this.replica.sessionEnded(before.id)
     }
     // Encrypt the `sessionEnded` signal in advance, because `pagehide` must send it synchronously.
-    const prepared = this.#joined.then(() => this.#member.mesh.prepare({ kind: 'sessionEnded', session: id }))
+    const prepared = this.#joined.then(() => this.mesh.prepare({ kind: 'sessionEnded', session: id }))
     await Promise.all([session.held.then(() => this.#record(session)), prepared])
-    if (this.#why === null) this.#member.mesh.tell({ kind: 'sessionOpened', session: id })
+    if (this.#why === null) this.mesh.tell({ kind: 'sessionOpened', session: id })
   }
 
   #record(session: HeldSession): void {
@@ -285,49 +262,19 @@ export class Tab implements Backend {
 
   /** Asks the leader to end the page's session. The client learns of that from its replica. */
   endSession(): void {
-    if (this.session !== null) void this.#host.replica.sessionEnded(this.session.id)
-  }
-
-  async inspect(): Promise<Inspection> {
-    const { inspection } = await backgroundChunk()
-    const state = await this.#host.replica.inspect()
-    return inspection(this.#options.ensemble, this.started, state, this.#member.mesh.status(), this.#vote)
-  }
-
-  async reconfig(voters: readonly ReplicaId[]): Promise<void> {
-    const { checkVoters } = await backgroundChunk()
-    checkVoters(voters)
-    await this.#host.replica.reconfig(voters)
+    if (this.session !== null) void this.replica.sessionEnded(this.session.id)
   }
 
   /**
-   * Resolves with the ensemble's id if `Keeper.recover` may create a new ensemble from its data: it
-   * has no quorum, and no other page of this browser has it open.
+   * Expects a member on another device, and waits for the vote to move to a signaling server. The
+   * user may switch to a messenger as soon as she has the invitation, which can stop this page.
    */
-  async ensembleToFork(): Promise<EnsembleId> {
-    const { noQuorum } = await backgroundChunk()
-    await noQuorum(this.#options.ensemble, this.started, this.#state, () => this.#why)
-    return this.started.ensemble
-  }
-
-  async invitation(role: 'member' | 'client'): Promise<Invitation> {
-    if (role === 'member') this.#vote?.vote.expectOthers()
-    if (role === 'member' && this.#why === null) {
-      // The user may switch to a messenger as soon as she has the link, which can stop this page.
-      await this.#vote?.moved(() => this.#state.now?.serverVotes === true || this.#why !== null)
-      // If the replica restarts, this error makes `ReopeningTab` repeat the call.
-      if (this.#why !== null && !this.#closing) throw this.#why
-    }
-    return (await backgroundChunk()).invitationOf(this.#signaling, this.started.ensemble, role)
-  }
-
-  async stepDown(): Promise<void> {
-    const { stepDown } = await backgroundChunk()
-    await stepDown(this.#state, (leader) =>
-      leader === this.started.replica
-        ? this.#host.replica.stepDown('asked by its page')
-        : this.#member.mesh.tell({ kind: 'stepDown', to: leader }),
-    )
+  async expectMember(): Promise<void> {
+    this.vote?.vote.expectOthers()
+    if (this.#why !== null) return
+    await this.vote?.moved(() => this.state.now?.serverVotes === true || this.#why !== null)
+    // If the replica restarts, this error makes `ReopeningTab.lasting` repeat the call.
+    if (this.#why !== null && !this.#closing) throw this.#why
   }
 
   /**
@@ -377,7 +324,7 @@ export class Tab implements Backend {
     const timer = new Promise((resolve) => {
       late = setTimeout(resolve, WORKER_EXIT_MS)
     })
-    await Promise.race([this.#host.replica.close().catch(swallow()), timer])
+    await Promise.race([this.replica.close().catch(swallow()), timer])
     clearTimeout(late)
   }
 
@@ -437,8 +384,8 @@ export class Tab implements Backend {
    * channels. If the page relays the link's traffic, nothing is sent while the page is busy.
    */
   #givesVoteAway(): boolean {
-    const heir = this.#state.now?.heirElsewhere ?? null
-    return heir !== null && this.#member.mesh.status().transferred.get(heir) === true
+    const heir = this.state.now?.heirElsewhere ?? null
+    return heir !== null && this.mesh.status().transferred.get(heir) === true
   }
 
   /** Ends the tab immediately, because it was closed or its worker is gone. */
@@ -454,7 +401,7 @@ export class Tab implements Backend {
 
   /** Notifies the other members that this page is gone. Its session ends, unless it `mayReturn`. */
   #quit({ mayReturn }: { readonly mayReturn: boolean }): void {
-    if (this.session !== null && !mayReturn) this.#member.mesh.tell({ kind: 'sessionEnded', session: this.session.id })
+    if (this.session !== null && !mayReturn) this.mesh.tell({ kind: 'sessionEnded', session: this.session.id })
     this.#thinClients?.close()
     this.#member.leave()
     this.#over.abort()
@@ -463,7 +410,7 @@ export class Tab implements Backend {
   /** Rejects all pending waits. */
   #finish(why: KeeperError): void {
     this.#why = why
-    this.#state.end(why)
+    this.state.end(why)
   }
 
   /** Handles an event of the worker. */
@@ -474,10 +421,10 @@ export class Tab implements Backend {
         this.hasSibling = event.hasSibling === true
         if (event.uptime !== undefined) this.ontick?.(event.uptime)
         // `hasOther` is true if the replica is linked to a page in another browser.
-        if (event.hasOther) this.#vote?.vote.expectOthers()
+        if (event.hasOther) this.vote?.vote.expectOthers()
         this.#thinClients?.ticked()
         this.#ticked()
-        if (this.session?.isMarked && this.#state.now?.serving) {
+        if (this.session?.isMarked && this.state.now?.serving) {
           this.#frozenSessions.ticked()
           if (event.uptime !== undefined) this.#stoppedSessions?.ticked(event.uptime)
         }
@@ -486,11 +433,11 @@ export class Tab implements Backend {
         return this.onconfirmed?.(event.at === null ? null : Math.max(0, Date.now() - event.at))
       case 'changed': {
         const { role, leader, voters, epoch } = event.state
-        this.#state.changed(event.state)
+        this.state.changed(event.state)
         this.#frozenSessions.lookSoon()
         this.#thinClients?.changed(event.state)
         if (event.state.serving) void this.#serveThinClients()
-        return this.#listener.ensemble({ role, leader, voters, epoch: epoch.current })
+        return this.#parts.listener.ensemble({ role, leader, voters, epoch: epoch.current })
       }
       case 'sessionFreed':
         return markCrashed(event.lock)
@@ -498,7 +445,7 @@ export class Tab implements Backend {
       case 'lockFreed':
         return this.#frozenSessions.lookSoon()
       case 'progress':
-        return this.#listener.progress({ what: 'snapshot', from: 'member', ...event.snapshot })
+        return this.#parts.listener.progress({ what: 'snapshot', from: 'member', ...event.snapshot })
       case 'caughtUp':
         this.holdsData = true
         return this.oncaughtup?.()
@@ -515,10 +462,6 @@ export class Tab implements Backend {
     }
   }
 
-  get #openConnection(): OpenConnection {
-    return lazyWebRtc(this.#options.iceTransportPolicy === 'relay')
-  }
-
   /**
    * Loads the code for thin clients, and starts serving them. The time for loading does no harm,
    * because thin clients keep asking until a member answers.
@@ -527,12 +470,10 @@ export class Tab implements Backend {
     if (this.#thinClients !== null || this.#loadsThinClients) return
     this.#loadsThinClients = true
     try {
-      const { ThinClientServer } = await startupChunk()
+      const thinClients = await this.#parts.loadThinClients()
       if (this.#over.signal.aborted) return
-      const { clients, iceServers } = this.#signaling
-      const parts = { ...clients, iceServers, openConnection: this.#openConnection }
-      this.#thinClients = new ThinClientServer(this.#host, this.started, parts, clientFilesChunk)
-      if (this.#state.now !== null) this.#thinClients.changed(this.#state.now)
+      this.#thinClients = thinClients
+      if (this.state.now !== null) this.#thinClients.changed(this.state.now)
       await this.#thinClients.join()
     } catch {
       // Other members can serve the thin clients. This one retries when its state changes.
@@ -549,7 +490,7 @@ export class Tab implements Backend {
    * right.
    */
   #checkSecret(): void {
-    if (this.#options.join !== undefined || this.holdsData) return
+    if (this.#parts.options.join !== undefined || this.holdsData) return
     const { wrongSecret } = this.#member
     if (wrongSecret !== null) this.#host.died(wrongSecret)
   }

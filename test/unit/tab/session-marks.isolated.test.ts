@@ -3,9 +3,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 const LOCK = `tabkeeper:${'a'.repeat(32)}:session:${'0'.repeat(16)}`
 
 /** Loads the module again, as another page does. */
-async function page(): Promise<typeof import('../../../src/keeper/tab/session-marks.ts')> {
+async function page(): Promise<typeof import('../../../src/tab/session-marks.ts')> {
   vi.resetModules()
-  return import('../../../src/keeper/tab/session-marks.ts')
+  return import('../../../src/tab/session-marks.ts')
 }
 
 beforeEach(() => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { keepAwake } from '../../../src/keeper/page/wake-lock.ts'
+import { keepAwake } from '../../../src/tab/page/wake-lock.ts'
 
 const page = Object.assign(new EventTarget(), { visibilityState: 'visible' })
 let locks: { released: boolean }[] = []

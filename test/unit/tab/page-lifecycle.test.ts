@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isPhone } from '../../../src/keeper/page/lifecycle.ts'
+import { isPhone } from '../../../src/tab/page/lifecycle.ts'
 
 test.each([
   [

@@ -1,7 +1,7 @@
-import { connectedLimit } from '../../base/hold-timeouts.ts'
-import type { Uptime } from '../../base/uptime.ts'
-import { judgeAbsence, type Verdict } from '../../lifecycle/absence.ts'
-import { isRenewalDue, judgeWaking } from '../../lifecycle/stops.ts'
+import { connectedLimit } from '../base/hold-timeouts.ts'
+import type { Uptime } from '../base/uptime.ts'
+import { judgeAbsence, type Verdict } from '../lifecycle/absence.ts'
+import { isRenewalDue, judgeWaking } from '../lifecycle/stops.ts'
 import type { HeldSession } from './held-session.ts'
 
 /** The page, as it is now. */

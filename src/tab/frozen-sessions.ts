@@ -1,7 +1,7 @@
-import { swallow } from '../../base/debug.ts'
-import type { EnsembleId } from '../../base/ids.ts'
-import { sessionLock } from '../../base/liveness-locks.ts'
-import type { ReplicaService } from '../../replica/service/service-api.ts'
+import { swallow } from '../base/debug.ts'
+import type { EnsembleId } from '../base/ids.ts'
+import { sessionLock } from '../base/liveness-locks.ts'
+import type { ReplicaService } from '../replica/service/service-api.ts'
 import { forgetSessions, markOf, marksOfOthers } from './session-marks.ts'
 
 /** The time in which a write to localStorage reaches the other tabs, in milliseconds. */

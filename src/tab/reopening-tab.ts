@@ -1,20 +1,18 @@
-import { debug, swallow } from '../../base/debug.ts'
-import { hasCode, KeeperError } from '../../base/errors.ts'
-import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
-import type { Uptime } from '../../base/uptime.ts'
-import type { FramePipe } from '../../client/frame-pipe.ts'
-import type { SessionHost } from '../../client/hold-deadline.ts'
-import type { AskOffline } from '../../client/offline-reads.ts'
-import type { FileKeeper } from '../../files/api.ts'
-import { type AbsenceKind, judgeAbsence } from '../../lifecycle/absence.ts'
-import { onPageEvent, whenOnline } from '../../lifecycle/page-events.ts'
-import { begin, type Fact, type Order, type State, step } from '../../lifecycle/step.ts'
-import type { RestartingFiles } from '../../task-worker/storage-loss.ts'
-import type { SetAsideCopies } from '../admin/set-aside.ts'
-import type { Backend, RelayPort, TabListener } from '../backend.ts'
-import type { Invitation } from '../joining/invitation-text.ts'
-import { pageClock, wait } from '../page/clock.ts'
-import { mayBeStopped } from '../page/lifecycle.ts'
+import { debug, swallow } from '../base/debug.ts'
+import { hasCode, KeeperError } from '../base/errors.ts'
+import type { EnsembleId } from '../base/ids.ts'
+import type { Uptime } from '../base/uptime.ts'
+import type { FramePipe } from '../client/frame-pipe.ts'
+import type { SessionHost } from '../client/hold-deadline.ts'
+import type { AskOffline } from '../client/offline-reads.ts'
+import type { FileKeeper } from '../files/api.ts'
+import { type AbsenceKind, judgeAbsence } from '../lifecycle/absence.ts'
+import { onPageEvent, whenOnline } from '../lifecycle/page-events.ts'
+import { begin, type Fact, type Order, type State, step } from '../lifecycle/step.ts'
+import type { RestartingFiles } from '../task-worker/storage-loss.ts'
+import { pageClock, wait } from './page/clock.ts'
+import { mayBeStopped } from './page/lifecycle.ts'
+import type { LateNotice, RelayPort, SetAsideCopies, TabEvents } from './parts.ts'
 import { marksOfOthers } from './session-marks.ts'
 import { StopDetector } from './stop-detector.ts'
 import type { Stop, Tab } from './tab.ts'
@@ -41,15 +39,15 @@ interface ReopeningParts {
   /** True if the page could not start another worker offline, or after a deployment. */
   isIrreplaceable(): boolean
   /** Called if the replica has stopped permanently. */
-  readonly notice: TabListener['notice']
+  readonly notice: TabEvents['notice']
 }
 
 /**
- * The backend of a page with a replica. It executes the orders of the state machine in
+ * Supervises the replica of a page. It executes the orders of the state machine in
  * lifecycle/step.ts, and so replaces its `Tab` whenever the replica has to restart. Calls wait
  * meanwhile, and the client resumes its session if that has not expired.
  */
-export class ReopeningTab implements Backend {
+export class ReopeningTab {
   readonly keptByHost = true
   readonly clock = pageClock
   readonly sessionHost: SessionHost = {
@@ -119,10 +117,10 @@ export class ReopeningTab implements Backend {
   get holdsData(): boolean {
     return this.#tab.holdsData
   }
-  get lateNotice(): Backend['lateNotice'] {
+  get lateNotice(): LateNotice {
     return this.#tab.lateNotice
   }
-  get failure(): Backend['failure'] {
+  get failure(): KeeperError | null {
     return this.#failure ?? this.#tab.failure
   }
 
@@ -146,12 +144,12 @@ export class ReopeningTab implements Backend {
   }
 
   readonly connectRelay = (...given: Parameters<Tab['connectRelay']>): Promise<RelayPort> =>
-    this.#now((tab) => tab.connectRelay(...given))
+    this.once((tab) => tab.connectRelay(...given))
   /** Answers reads from the replica's own tree while the client has no connection. */
   readonly askOffline: AskOffline = async (packets) => {
     for (;;) {
       const tab = this.#tab
-      const replies = await tab.askOffline(packets).catch(swallow([]))
+      const replies = await tab.replica.answerOffline(packets).catch(swallow([]))
       // If the replica has stopped meanwhile, ask again when its replacement is running.
       if (!this.#isReplaced(tab)) return replies
       await this.#back()
@@ -159,14 +157,14 @@ export class ReopeningTab implements Backend {
   }
   /** The copies of old trees that the replica has saved before it replaced its data. */
   readonly copies: SetAsideCopies = {
-    copies: () => this.#lasting((tab) => tab.copies.copies()),
-    answerFromCopy: (...read) => this.#lasting((tab) => tab.copies.answerFromCopy(...read)),
-    removeCopy: (id) => this.#lasting((tab) => tab.copies.removeCopy(id)),
+    copies: () => this.lasting((tab) => tab.replica.copies()),
+    answerFromCopy: (...read) => this.lasting((tab) => tab.replica.answerFromCopy(...read)),
+    removeCopy: (id) => this.lasting((tab) => tab.replica.removeCopy(id)),
   }
 
   get files(): RestartingFiles {
     const call = <T>(act: (files: FileKeeper) => Promise<T>): Promise<T> =>
-      this.#lasting(async (tab) => act(await tab.openFiles()))
+      this.lasting(async (tab) => act(await tab.openFiles()))
     return {
       browser: this.#tab.started.browser,
       onRestart: (listener, signal) => this.#events.addEventListener('failed', listener, { signal }),
@@ -186,26 +184,6 @@ export class ReopeningTab implements Backend {
     return this.#tab.holdSession(id)
   }
 
-  inspect(): ReturnType<Backend['inspect']> {
-    return this.#lasting((tab) => tab.inspect())
-  }
-
-  reconfig(voters: readonly ReplicaId[]): Promise<unknown> {
-    return this.#now((tab) => tab.reconfig(voters))
-  }
-
-  ensembleToFork(): Promise<EnsembleId> {
-    return this.#lasting((tab) => tab.ensembleToFork())
-  }
-
-  invitation(role: 'member' | 'client'): Promise<Invitation> {
-    return this.#lasting((tab) => tab.invitation(role))
-  }
-
-  stepDown(): Promise<void> {
-    return this.#now((tab) => tab.stepDown())
-  }
-
   async close(): Promise<void> {
     this.#handle({ kind: 'closed' })
     await this.#starting
@@ -215,7 +193,7 @@ export class ReopeningTab implements Backend {
   }
 
   /** Runs `act` once, as soon as a replica is running. */
-  async #now<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
+  async once<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
     await this.#back()
     return act(this.#tab)
   }
@@ -223,7 +201,7 @@ export class ReopeningTab implements Backend {
   /**
    * Runs `act`. If it fails because the replica is restarting, runs it again with the new replica.
    */
-  async #lasting<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
+  async lasting<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
     for (;;) {
       await this.#back()
       const tab = this.#tab

@@ -1,8 +1,8 @@
 import { expose } from 'comlink'
 import { expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
-import { WorkerHost } from '../../../src/keeper/tab/worker-host.ts'
 import { answering } from '../../../src/replica/service/reply.ts'
+import { WorkerHost } from '../../../src/tab/worker-host.ts'
 import { stillHeld } from '../replica/garbage.ts'
 
 test('a page that aborts before its worker is created does not wait for the worker', async () => {

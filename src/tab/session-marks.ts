@@ -1,6 +1,6 @@
-import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
-import { livenessLockOf, sessionLock } from '../../base/liveness-locks.ts'
-import type { FormerSession } from '../../replica/service/service-api.ts'
+import { type EnsembleId, isEnsembleId } from '../base/ids.ts'
+import { livenessLockOf, sessionLock } from '../base/liveness-locks.ts'
+import type { FormerSession } from '../replica/service/service-api.ts'
 
 /*
  * Records the sessions that pages of this browser have opened. A page holds a Web Lock for its

@@ -1,5 +1,5 @@
-import { KeeperError } from '../../base/errors.ts'
-import type { WorkerEvent } from '../../replica/service/service-api.ts'
+import { KeeperError } from '../base/errors.ts'
+import type { WorkerEvent } from '../replica/service/service-api.ts'
 
 export type State = Extract<WorkerEvent, { kind: 'changed' }>['state']
 

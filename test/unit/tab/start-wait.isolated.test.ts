@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { reportWait, type WaitReason } from '../../../src/keeper/tab/start-wait.ts'
+import { reportWait, type WaitReason } from '../../../src/tab/start-wait.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

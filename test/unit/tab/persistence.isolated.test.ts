@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { keepStorage } from '../../../src/keeper/tab/persistence.ts'
+import { keepStorage } from '../../../src/tab/page/persistence.ts'
 
 afterEach(() => vi.unstubAllGlobals())
 

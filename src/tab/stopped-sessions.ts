@@ -1,9 +1,9 @@
-import { swallow } from '../../base/debug.ts'
-import type { EnsembleId } from '../../base/ids.ts'
-import { sessionLock } from '../../base/liveness-locks.ts'
-import type { Uptime } from '../../base/uptime.ts'
-import { isProbeDue, mayEndStopped } from '../../lifecycle/stops.ts'
-import type { ReplicaService } from '../../replica/service/service-api.ts'
+import { swallow } from '../base/debug.ts'
+import type { EnsembleId } from '../base/ids.ts'
+import { sessionLock } from '../base/liveness-locks.ts'
+import type { Uptime } from '../base/uptime.ts'
+import { isProbeDue, mayEndStopped } from '../lifecycle/stops.ts'
+import type { ReplicaService } from '../replica/service/service-api.ts'
 import { markStopped, marksOfOthers, timeoutOfHidden } from './session-marks.ts'
 
 /** The interval at which the records of hidden pages are read, in milliseconds. */
