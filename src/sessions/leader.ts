@@ -55,9 +55,9 @@ export class Leader {
     this.#expiry = new SessionExpiry(now)
     this.#now = now
     this.#reapedAt = now
-    for (const { id, timeout } of state.sessions.values()) this.#expiry.touch(id, timeout, now)
     this.#inherited = new Set(Array.from(state.sessions.values(), ({ id }) => id))
     this.#unheard = new Set(this.#inherited)
+    for (const { id, timeout } of state.sessions.values()) this.#expiry.touch(id, timeout, now)
   }
 
   /**
