@@ -2,9 +2,7 @@
 // session is lost. This file has the related duties of the page: taking each session's Web Lock,
 // reporting slow connections, and closing keepers that the application has replaced.
 import { swallow } from '../base/debug.ts'
-import { KeeperError } from '../base/errors.ts'
 import { NO_SESSION, sessionToHex } from '../base/ids.ts'
-import type { Connector } from '../client/frame-pipe.ts'
 import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
 import type { CheckedOptions } from './options.ts'
@@ -60,19 +58,3 @@ export function attendSessions(
   sessions.onState(attend)
   if (sessionId === NO_SESSION) attend(sessions)
 }
-
-/**
- * Returns the connector of a keeper's client. If the user navigates away while the page is
- * connecting, its replica stops, but a new one starts when the page returns from the back/forward
- * cache. So that failure is turned into `ConnectionLoss`, which makes the client retry.
- */
-export const connectorOf =
-  (backend: Pick<Backend, 'connect' | 'failure'>): Connector =>
-  async () => {
-    try {
-      return await backend.connect()
-    } catch (error) {
-      if (backend.failure?.code === 'Closed') throw new KeeperError('ConnectionLoss', backend.failure.message)
-      throw error
-    }
-  }

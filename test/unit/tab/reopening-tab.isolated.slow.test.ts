@@ -178,6 +178,25 @@ test('a page that is left again while it is being restored connects when it fina
   expect(await connecting).toBe('third')
 })
 
+test('a page that was left while connecting retries, but one whose worker has died does not', async () => {
+  const outcome = async (isLeft: boolean): Promise<unknown> => {
+    const { leave, show } = cachedPage()
+    const { tab } = visit('first', Promise.resolve())
+    const backing = await reopening(tab, async () => visit('second', Promise.resolve()).tab)
+    const connect = async (): Promise<never> => {
+      if (isLeft) leave()
+      else tab.onstop?.({ kind: 'died', error: new KeeperError('WorkerFailed') })
+      throw new KeeperError('SessionExpired')
+    }
+    Object.assign(tab, { connect })
+    const connecting = backing.connect().catch(({ code }: KeeperError) => code)
+    await settled()
+    show()
+    return connecting.finally(() => backing.close())
+  }
+  expect([await outcome(true), await outcome(false)]).toEqual(['second', 'SessionExpired'])
+})
+
 test('a restarted replica that leads alone serves the page before it has announced itself', async () => {
   const { tab } = visit('next', Promise.resolve())
   const page = await interruptedPage(async () => Object.assign(tab, { join: () => new Promise(() => undefined) }))
