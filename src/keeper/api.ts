@@ -197,6 +197,8 @@ export interface KeeperEvents {
    *   was interrupted in this browser. The message says how to finish it.
    * - `GuestLink`: the page's URL has a guest's link, which `openGroup` ignores: it is for
    *   {@link workFor}. This notice goes only to `onNotice`, or else to the console.
+   * - `UnclaimedLink`: the page's URL has had a link to a group of another `name` for 3 s, and no
+   *   call has used it. This notice and its `Over` go only to `onNotice`, or else to the console.
    */
   notice: {
     /** The kind of notice. */
@@ -218,6 +220,7 @@ export interface KeeperEvents {
       | 'SecretChanged'
       | 'ChangeUnfinished'
       | 'GuestLink'
+      | 'UnclaimedLink'
       | 'LinkFailed'
       | 'NoPath'
       | 'NotKept'

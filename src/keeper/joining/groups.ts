@@ -1,5 +1,5 @@
-// Implements `Keeper.openGroup`. A *group* is an ensemble of one user's devices. Its random name
-// and secret, or the invitation to it, are remembered in localStorage.
+// Implements `Keeper.openGroup`. A *group* is an ensemble of devices that share a link. Its
+// random name and secret, or the invitation to it, are remembered in localStorage.
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -9,9 +9,10 @@ import { attempt } from '../../signaling/uncaught.ts'
 import type { Administered } from '../admin/administered.ts'
 import { sealIfForgotten } from '../admin/finish-forget.ts'
 import { deleteData } from '../admin/forget.ts'
-import type { KeeperOpenOptions } from '../api.ts'
+import type { KeeperEvents, KeeperOpenOptions } from '../api.ts'
 import { type CheckedOptions, checkOpenOptions, OPEN, warnOfUnused } from '../options.ts'
 import { storedChanges } from '../secret/stored-changes.ts'
+import { claim, groupNameOf, newEnsembleName, reportUnclaimed } from './group-links.ts'
 import {
   findInvitation,
   type Invitation,
@@ -23,7 +24,10 @@ import { allowGroup, dropLeftGroups, GROUPS_KEY, type Group, groupsAt, store, wa
 
 /** The options of {@link Keeper.openGroup}. The inherited ones are those of {@link Keeper.open}. */
 export interface GroupOptions extends Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> {
-  /** The application's key under which this browser remembers the group: 1 to 64 characters. */
+  /**
+   * The application's key under which this browser remembers the group: 1 to 64 characters. A
+   * group's link opens only with the name that created the group.
+   */
   readonly name: string
   /**
    * Called if the page's URL has an invitation to a different group than the remembered one.
@@ -70,26 +74,27 @@ export async function openGroup<K extends Administered>(given: GroupOptions, kee
   for (const { ensemble } of groupsAt(key)) await sealIfForgotten(ensemble, given)
   await dropLeftGroups()
   // Choose the current group: apply an invitation in the URL, and then any change of the secret.
-  await followAddress(key, given)
+  const over = new AbortController()
+  await followAddress(key, given, over.signal)
   await followChange(key)
   const group: Group = groupsAt(key)[0] ?? {
-    ensemble: `${name}-${crypto.randomUUID()}`,
+    ensemble: newEnsembleName(name),
     secret: crypto.randomUUID(),
     isNew: true,
   }
   if (groupsAt(key).length === 0) store(key, [group])
-  const open = ({ ensemble, secret, invitation, isNew }: Group): Promise<K> =>
-    invitation === undefined
-      ? keepers.open({
-          ...checkOpenOptions({ ...own, ensemble, secret: secret ?? null }),
-          ...(isNew && { hasNewName: true }),
-        })
-      : keepers.join(invitation, own)
+  const open = ({ ensemble, secret, invitation, isNew }: Group): Promise<K> => {
+    if (invitation !== undefined) return keepers.join(invitation, own)
+    claim({ ensemble })
+    return keepers.open({
+      ...checkOpenOptions({ ...own, ensemble, secret: secret ?? null }),
+      ...(isNew && { hasNewName: true }),
+    })
+  }
   // Also follow an invitation link that is pasted into this tab, even while the group is still
   // opening.
-  const over = new AbortController()
   const follow = async (): Promise<void> => {
-    if (await followAddress(key, given)) location.reload()
+    if (await followAddress(key, given, over.signal)) location.reload()
   }
   addEventListener('hashchange', () => void follow().catch(uncaught), { signal: over.signal })
   try {
@@ -168,16 +173,24 @@ async function followChange(key: string): Promise<void> {
 /**
  * Makes the group of the URL's invitation the current one, if the application agrees. Resolves with
  * true if the current group has changed. It removes the invitation from the URL, because the
- * invitation contains the secret, and because a reload would ask again.
+ * invitation contains the secret, and because a reload would ask again. A guest's link, and a link
+ * to a group of another name, stay in the URL. `over` aborts when this group closes.
  */
-async function followAddress(key: string, options: GroupOptions): Promise<boolean> {
-  const { onInvitation: ask, onNotice } = options
+async function followAddress(key: string, options: GroupOptions, over: AbortSignal): Promise<boolean> {
+  const { name, onInvitation: ask, onNotice } = options
+  const notice = (one: KeeperEvents['notice']): void =>
+    attempt(() => (onNotice === undefined ? warn(one.message) : onNotice(one)))
   const invited = findInvitation(location.href)
   if (invited === null) return false
   if (invited.role === 'worker') {
-    attempt(() => (onNotice === undefined ? warn(GUEST_LINK.message) : onNotice(GUEST_LINK)))
+    notice(GUEST_LINK)
     return false
   }
+  if ((groupNameOf(invited) ?? name) !== name) {
+    reportUnclaimed(invited, name, notice, over)
+    return false
+  }
+  claim(invited)
   const [current] = groupsAt(key)
   const changes =
     current === undefined ||

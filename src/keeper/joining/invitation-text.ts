@@ -43,6 +43,8 @@ export interface Invitation {
    */
   readonly route?: string | undefined
   readonly until?: number | undefined
+  /** True if the ensemble's name has the form of a group's, but `openGroup` did not generate it. */
+  readonly isAppNamed?: true | undefined
 }
 
 const PREFIX = 'tk1-'
@@ -64,9 +66,9 @@ export function invitationOf(
 
 /** Encodes an invitation, using only characters that need no escaping in a URL. */
 export function writeInvitation(invitation: Invitation): string {
-  const { ensemble, id, role, secret, signaling, device, server, route, until } = invitation
+  const { ensemble, id, role, secret, signaling, device, server, route, until, isAppNamed } = invitation
   const to = server === undefined ? (signaling.length === 0 ? { d: device } : {}) : { w: server }
-  const more = { ...(role === 'member' ? {} : { r: role }), ...to, o: route, x: until }
+  const more = { ...(role === 'member' ? {} : { r: role }), ...to, o: route, x: until, a: isAppNamed }
   const plain = { n: ensemble, i: id, ...more, s: secret === null ? null : toBase64(secret), u: signaling }
   const text = toBase64(utf8(JSON.stringify(plain)))
   return PREFIX + text.replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '')
@@ -156,7 +158,7 @@ function parse(bytes: Uint8Array): Invitation | null {
     return null
   }
   if (typeof value !== 'object' || value === null) return null
-  const { n, i, r, s, u, d, w, o, x } = value as { readonly [field: string]: unknown }
+  const { n, i, r, s, u, d, w, o, x, a } = value as { readonly [field: string]: unknown }
   if (typeof n !== 'string' || !isEnsembleId(i) || !(s === null || typeof s === 'string')) return null
   if (!Array.isArray(u) || !u.every((one): one is string => typeof one === 'string')) return null
   if ((r !== undefined && r !== 'client' && r !== 'worker') || (w !== undefined && typeof w !== 'string')) return null
@@ -165,5 +167,6 @@ function parse(bytes: Uint8Array): Invitation | null {
   const device = typeof d === 'string' ? { device: d.slice(0, DEVICE_LENGTH_MAX) } : {}
   const server = w === undefined ? {} : { server: w }
   const guest = { ...(typeof o === 'string' && { route: o }), ...(typeof x === 'number' && { until: x }) }
-  return { ensemble: n, id: i, role: r ?? 'member', secret, signaling: u, ...device, ...server, ...guest }
+  const origin = a === true ? ({ isAppNamed: true } as const) : {}
+  return { ensemble: n, id: i, role: r ?? 'member', secret, signaling: u, ...device, ...server, ...guest, ...origin }
 }

@@ -12,6 +12,7 @@ import type { GuestLinkInfo, GuestTerms } from '../../task-model/guest-types.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import { type CheckedOptions, checkOpenOptions, checkServer, warnOfUnused } from '../options.ts'
 import type { KeeperParts } from '../parts.ts'
+import { claim, withOrigin } from './group-links.ts'
 import { findInvitation, type Invitation, invitationLink, readInvitation, writeInvitation } from './invitation-text.ts'
 import { networkChunk } from './lazy-network.ts'
 
@@ -97,7 +98,7 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
   // A client of the gateway needs no key: the address includes any credentials that the proxy
   // needs.
   const to = server === undefined ? { device: parts.options.device } : { secret: null, signaling: [], server }
-  return linkTo(writeInvitation({ ...invitation, ...to }))
+  return linkTo(writeInvitation(withOrigin({ ...invitation, ...to })))
 }
 
 /**
@@ -138,6 +139,7 @@ export async function joining(text: string | URL, options: Partial<KeeperOpenOpt
   const invitation = readInvitation(text)
   const { ensemble, id, role, secret, signaling, server } = invitation
   if (role === 'worker') throw refuse('invitation', 'is that of a guest, which cannot join: give it to workFor')
+  claim(invitation)
   warnOfUnused(options, ['ensemble', 'role', 'secret', 'create', 'server'], 'the invitation sets it')
   const { server: _, ...own } = options
   if (server !== undefined) return checkOpenOptions({ ...own, role, ensemble, secret, server })

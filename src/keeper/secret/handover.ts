@@ -23,6 +23,7 @@ import { wait } from '../../tab/page/clock.ts'
 import { startFork } from '../admin/recover.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { Entered, Start } from '../joining/ensemble-finder.ts'
+import { withOrigin } from '../joining/group-links.ts'
 import { invitationOf, writeInvitation } from '../joining/invitation-text.ts'
 import { networkChunk } from '../joining/lazy-network.ts'
 import { isRemembered } from '../joining/remembered-groups.ts'
@@ -191,7 +192,7 @@ export class Handover {
     await demandSpace(needs)
     if (signal?.aborted) throw abortedBySignal(signal)
     // From now on, `Keeper.openGroup` uses this invitation instead of the old secret.
-    const invitation = writeInvitation(invitationOf(setup, change.child, 'member'))
+    const invitation = writeInvitation(withOrigin(invitationOf(setup, change.child, 'member')))
     const earlier = (await storedChanges(setup.name)).flatMap(({ group }) => group?.replaces ?? [])
     const group = isRemembered(setup.name) ? { invitation, replaces: [change.parent, ...earlier] } : undefined
     const committed = { ...change, group, retires: [old.topic, oldClientTopic] }
