@@ -43,3 +43,19 @@ test.each([
   session.ended()
   expect(reports).toEqual(expected)
 })
+
+test('a hold that is granted after a sleep, before the next tick, counts from its own write', async () => {
+  const { time, tabs } = await threeVoters()
+  const client = tabs[1].client()
+  await during(time, client.sync())
+  const server = Object.assign(new Server(), { keepAlive: () => 10_000 })
+  const session = new PageSession(tabs[1].replica.peer, server, time.platform())
+  const reports: (number | null)[] = []
+  session.onconfirmed = (age) => reports.push(age)
+  session.keep(client.sessionId, false)
+  session.ticked(true)
+  await time.advance(12_000)
+  session.keep(client.sessionId, true, 10)
+  session.ticked(true)
+  expect(reports).toEqual([])
+})
