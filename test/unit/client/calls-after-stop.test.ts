@@ -4,7 +4,7 @@ import type { SessionHost } from '../../../src/client/hold-deadline.ts'
 import { Sessions } from '../../../src/client/sessions.ts'
 import type { Keeper, KeeperError } from '../../../src/index.ts'
 import { revoke } from '../../../src/keeper/joining/invitation.ts'
-import type { KeeperParts } from '../../../src/keeper/open-keeper.ts'
+import type { KeeperParts } from '../../../src/keeper/parts.ts'
 import { LeaseRecipe } from '../../../src/recipes/lease.ts'
 import { dispatch } from '../../../src/task-dispatcher/page-dispatcher.ts'
 import type { AnyTasks } from '../../../src/task-model/task-types.ts'
@@ -625,6 +625,19 @@ describe('a write of a woken page', () => {
     ['aborted a creation that then failed', () => abortCreate('/missing/n', 100)],
   ])('succeeds if it had %s', async (_, before) => {
     expect(await outcomes(before)).toEqual(Array(3).fill('resolved'))
+  })
+
+  test('succeeds if it had released a lock, and was stopped before the reply', async () => {
+    const hold = await tabs.until(keeper.locks.acquire('x'))
+    void hold.release()
+    page.freeze()
+    expect(await afterStop(LONG, () => codeOf(keeper.create('/w')))).toBe('resolved')
+  })
+
+  test('is refused if it releases its lock only after waking', async () => {
+    const hold = await tabs.until(keeper.locks.acquire('x', { lossPolicy: 'lost' }))
+    const [written] = await afterStop(LONG, () => Promise.all([codeOf(keeper.create('/w')), hold.release()]))
+    expect(written).toBe('SessionExpired')
   })
 })
 
