@@ -1,17 +1,37 @@
 // Judges what the pages of an ordinary day have recorded.
+
 import type { Answer, Entry, Totals } from './page.ts'
+import { type Exemption, type Loss, PageHistory } from './page-history.ts'
 
 /** The violations of each promise. */
 export type Violations = Readonly<Record<string, readonly string[]>>
 
+export interface Rules {
+  /** In milliseconds. */
+  readonly sessionTimeout: number
+  /** True if hidden tabs are stopped without an event. */
+  readonly stopsTabs: boolean
+  /** True if the worker of a blocked page stops too, and has a vote, as in WebKit. */
+  readonly blocksVoters: boolean
+}
+
+/** The promises that the simulator reports under rules of their own. */
+export const PROMISES = {
+  keepsHolds: 'a running page keeps its holds and its session',
+  oneHolder: "no running page has a live signal after its successor's grant",
+} as const
+
+const DEFAULT_RULES: Rules = { sessionTimeout: 10_000, stopsTabs: false, blocksVoters: false }
+
 /** Node 20 lacks `Map.groupBy`. */
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
+export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
   const groups = new Map(items.map((item): [string, T[]] => [keyOf(item), []]))
   for (const item of items) groups.get(keyOf(item))?.push(item)
   return groups
 }
 
-const answersIn = (entries: readonly Entry[]): (Entry & Answer)[] => entries.filter((entry) => entry.kind === 'answer')
+export const answersIn = (entries: readonly Entry[]): (Entry & Answer)[] =>
+  entries.filter((entry) => entry.kind === 'answer')
 
 const acknowledged = (entries: readonly Entry[], call: string): Answer[] =>
   answersIn(entries).filter(({ name, error }) => name === call && error === undefined)
@@ -22,104 +42,128 @@ export const inputsOf = (entries: readonly Entry[], call: string): string[] =>
 
 export const timeOf = (at: number): string => new Date(at).toISOString().slice(11, 23)
 
-/** The share of returns after which a page's first calls may reject. One such return always may. */
-const REJECTED_RETURNS_MAX = 0.2
+const lineOf = ({ at, page }: Entry, what: string): string => `${timeOf(at)} ${page} ${what}`
 
-/** Checks the returns that have this note. The entries must be in the order of their times. */
-function checkReturns(entries: readonly Entry[], note: 'resumed' | 'restored'): string[] {
-  const returns = entries.filter(
-    (entry) => entry.kind === 'note' && /^(resumed|restored|unblocked|continued)$/.test(entry.text),
-  )
-  const rejected = answersIn(entries)
-    .filter(({ excuse }) => excuse === 'woken')
-    .map((call) => returns.findLast(({ page, at }) => page === call.page && at <= call.since))
-  const all = returns.filter((entry) => 'text' in entry && entry.text === note)
-  const count = all.filter((entry) => rejected.includes(entry)).length
-  return count > Math.max(1, REJECTED_RETURNS_MAX * all.length) ? [`${count} of ${all.length} ${note} pages`] : []
-}
+const historiesOf = (entries: readonly Entry[]): PageHistory[] =>
+  [...groupBy(entries, ({ page }) => page).values()].map((ofPage) => new PageHistory(ofPage))
 
-/** A page that waits for a stopped tab says so within this time, in milliseconds. */
+/** The share of returns with an event after which a page's writes may be refused. One always may. */
+const REFUSED_RETURNS_MAX = 0.2
+/** The share of switches after which the visible page may wait for a stopped tab. Two always may. */
+const WAITS_MAX = 0.1
+/** A write is answered within this time, or a notice names the remedy, in milliseconds. */
 const ADVICE_WITHIN_MS = 8000
-/** How long before and after such a notice the wait may abort holds and reject calls. */
-const WAIT_MS = 15_000
-
-const isAdvice = (entry: Entry): boolean =>
-  entry.kind === 'note' && /^(NoQuorum|Starting).*show that tab/.test(entry.text)
-
-/** Returns the first notice of each wait for a stopped tab. */
-function waitsIn(entries: readonly Entry[]): Entry[] {
-  const advice = entries.filter(isAdvice)
-  return advice.filter(({ at }, n) => at - (advice[n - 1]?.at ?? 0) > ADVICE_WITHIN_MS)
-}
-
-/**
- * Checks a day on which hidden tabs are stopped. A page may wait if it names the remedy. Locks and
- * results may also wait for the session of a stopped page to expire.
- */
-export function checkStoppedPages(entries: readonly Entry[]): Violations {
-  const advice = entries.filter(isAdvice)
-  const isInWait = (entry: Entry): boolean => advice.some(({ at }) => Math.abs(entry.at - at) < WAIT_MS)
-  const rest = entries.filter((entry) => !((entry.kind === 'answer' || entry.kind === 'aborted') && isInWait(entry)))
-  return {
-    ...checkPages(rest),
-    'no write waits without a notice that names the remedy': answersIn(rest)
-      .filter(
-        ({ name, isTimed, at, since }) => /^(open|count|add)$/.test(name) && isTimed && at - since > ADVICE_WITHIN_MS,
-      )
-      .map(({ at, page, name, since }) => `${timeOf(at)} ${page} ${name} took ${at - since} ms`),
-  }
-}
-
+/** After such a notice, the user shows the other tabs, and the page writes within this time. */
+const REMEDY_WITHIN_MS = 10_000
+/** A lock or a result may take this much longer than a stopped page's session, in milliseconds. */
+const AFTER_EXPIRY_MS = 10_000
 /** How long after a block the other pages may still learn of its effects, in milliseconds. */
 const AFTER_BLOCK_MS = 2000
 
-/**
- * Leaves out what hidden pages have lost while they waited for the vote of a blocked page in
- * WebKit. Only a page that has reported the missing quorum during that block is excused.
- */
-export function withoutWaitsForBlockedVoters(entries: readonly Entry[]): Entry[] {
-  const notes = (pattern: RegExp): Entry[] => entries.filter((one) => one.kind === 'note' && pattern.test(one.text))
-  const unblocked = notes(/^unblocked$/)
-  const reports = notes(/^NoQuorum/)
-  const waits = notes(/^blocked$/).flatMap((block) => {
-    const end = unblocked.find(({ page, at }) => page === block.page && at >= block.at)?.at ?? block.at
-    return reports
-      .filter(({ page, at }) => page !== block.page && at > block.at && at < end)
-      .map(({ page }) => ({ page, from: block.at, to: end + AFTER_BLOCK_MS }))
-  })
-  const isLoss = (one: Entry): boolean => one.kind === 'aborted' || (one.kind === 'answer' && one.error !== undefined)
-  return entries.filter(
-    (one) => !(isLoss(one) && waits.some(({ page, from, to }) => page === one.page && one.at > from && one.at < to)),
+/** Returns each rejection and each loss of a hold or a session, with its exemption if it has one. */
+function judgeLosses(pages: readonly PageHistory[], { blocksVoters, sessionTimeout }: Rules) {
+  const blocks = blocksVoters ? pages.flatMap(({ absences }) => absences.filter(({ kind }) => kind === 'blocked')) : []
+  /** Only a page that has reported the missing quorum during that block is excused. */
+  const waitsForBlock = (page: PageHistory, { at }: Loss): boolean =>
+    blocks.some(
+      ({ from, to }) =>
+        from < at && at < to + AFTER_BLOCK_MS && page.notes(/^NoQuorum/).some((one) => from < one.at && one.at < to),
+    )
+  return pages.flatMap((page) =>
+    page.losses.map((loss) => {
+      const exemption: Exemption | null =
+        page.exemptionOf(loss, sessionTimeout) ?? (waitsForBlock(page, loss) ? 'losses beside a blocked voter' : null)
+      return { page, loss, exemption }
+    }),
   )
 }
 
-/** Describes how long the visible page has waited for stopped tabs. */
-export function summarizeWaits(entries: readonly Entry[], switches: number): string[] {
-  const opens = answersIn(entries)
-    .filter(({ name, isTimed }) => name === 'open' && isTimed)
-    .map(({ at, since }) => at - since)
-  return [
-    `${waitsIn(entries).length} waits for a stopped tab in ${switches} switches`,
-    `${opens.filter((ms) => ms <= 3000).length} of ${opens.length} new pages had written their session within 3 s`,
-  ]
+/** Finds the signals that counted as live after the same lock had been granted to a successor. */
+function findStaleHolds(pages: readonly PageHistory[]): string[] {
+  const holds = pages.flatMap((page) => page.holds.map((hold) => ({ ...hold, until: page.countsUntil(hold) })))
+  return [...groupBy(holds, ({ granted }) => granted.name).values()].flatMap((ofLock) => {
+    let successor: Entry | undefined
+    return ofLock
+      .sort((a, b) => b.granted.token - a.granted.token)
+      .flatMap(({ granted, until }) => {
+        const next = successor
+        if (next === undefined || granted.at < next.at) successor = granted
+        if (next === undefined || Math.floor(until) <= next.at) return []
+        return [`${timeOf(until)} ${granted.page} ${granted.name}, which ${next.page} got at ${timeOf(next.at)}`]
+      })
+  })
 }
 
-export function checkPages(entries: readonly Entry[]): Violations {
-  const texts = (kind: Entry['kind']): string[] =>
-    entries.flatMap((entry) =>
-      entry.kind === kind && 'text' in entry ? [`${timeOf(entry.at)} ${entry.page} ${entry.text}`] : [],
+/** Checks how long the visible page has waited, on a day with stopped tabs. */
+function checkWaits(pages: readonly PageHistory[], { sessionTimeout }: Rules): Violations {
+  const slow = (names: RegExp, ms: number): string[] =>
+    pages.flatMap((page) =>
+      page.answers
+        .filter(({ name, watched }) => names.test(name) && watched > ms)
+        .filter(({ since }) => !page.waits.some(({ advised, to }) => advised.at <= since + ms && since < to))
+        .map((call) => lineOf(call, `${call.name} took ${Math.round(call.at - call.since)} ms`)),
     )
   return {
-    'every call of a running page succeeds': answersIn(entries)
-      .filter(({ error, excuse }) => error !== undefined && excuse === null)
-      .map(({ at, page, name, error }) => `${timeOf(at)} ${page} ${name}: ${error}`),
-    'the first calls of a woken page rarely reject': [
-      ...checkReturns(entries, 'resumed'),
-      ...checkReturns(entries, 'restored'),
-    ],
-    'no hold aborts in a running page': texts('aborted'),
-    'no two running pages are inside one lock': texts('overlap'),
-    'no error is logged': texts('error'),
+    'no call waits without a notice that names the remedy': slow(/^(open|read|count|add)$/, ADVICE_WITHIN_MS),
+    "locks and tasks pass on when a stopped page's session times out": slow(
+      /^(lock|result)$/,
+      sessionTimeout + AFTER_EXPIRY_MS,
+    ),
+    'showing the other tabs ends a wait': pages.flatMap((page) =>
+      page.waits
+        .filter(({ advised, to }) => page.runsUntil(advised.at, to) - advised.at > REMEDY_WITHIN_MS)
+        .map(({ advised }) => lineOf(advised, `has not written within ${REMEDY_WITHIN_MS} ms of its notice`)),
+    ),
+  }
+}
+
+/** Checks the promises that no later entry can restore, once each page has answered again. */
+export function checkPages(entries: readonly Entry[], rules = DEFAULT_RULES): Violations {
+  const pages = historiesOf(entries)
+  const losses = judgeLosses(pages, rules).flatMap(({ loss, exemption }) => (exemption === null ? [loss] : []))
+  return {
+    'every call of a running page succeeds': answersIn(losses).map((call) =>
+      lineOf(call, `${call.name} (${call.outcome}): ${call.error}`),
+    ),
+    [PROMISES.keepsHolds]: losses.flatMap((loss) => (loss.kind === 'aborted' ? [lineOf(loss, loss.text)] : [])),
+    [PROMISES.oneHolder]: findStaleHolds(pages),
+    'no error is logged': entries.flatMap((entry) => (entry.kind === 'error' ? [lineOf(entry, entry.text)] : [])),
+    ...(rules.stopsTabs ? checkWaits(pages, rules) : {}),
+  }
+}
+
+/**
+ * Like `checkPages` for a day that continues. It leaves out the holds that a page has lost since its
+ * last write, because a notice may still explain them.
+ */
+export function checkPagesSoFar(entries: readonly Entry[], rules: Rules): Violations {
+  const lastWrites = new Map(historiesOf(entries).map(({ page, writes }) => [page, writes.at(-1)?.at ?? 0]))
+  const isOpen = ({ kind, page, at }: Entry): boolean => kind === 'aborted' && at > (lastWrites.get(page) ?? 0)
+  return checkPages(
+    entries.filter((entry) => !isOpen(entry)),
+    rules,
+  )
+}
+
+/** Checks that the exemptions stay rare. This needs the whole day. */
+export function checkRates(entries: readonly Entry[], rules: Rules, switches: number): Violations {
+  const pages = historiesOf(entries)
+  const refused = new Set(
+    judgeLosses(pages, rules)
+      .filter(({ exemption }) => exemption === 'refused writes of a woken holder')
+      .map(({ page, loss }) => page.absences.findLast(({ to }) => to <= loss.at)),
+  )
+  const waits = pages.flatMap((page) => page.waits).length
+  return {
+    'the first writes after a freeze or Back are rarely refused': ['frozen', 'left'].flatMap((kind) => {
+      const returns = pages.flatMap(({ absences }) => absences).filter((one) => one.kind === kind && one.to < Infinity)
+      const count = returns.filter((one) => refused.has(one)).length
+      return count > Math.max(1, REFUSED_RETURNS_MAX * returns.length)
+        ? [`${count} of ${returns.length} ${kind} pages`]
+        : []
+    }),
+    'a page rarely waits for a stopped tab':
+      waits > Math.max(2, WAITS_MAX * switches) ? [`${waits} waits in ${switches} switches`] : [],
   }
 }
 
@@ -127,19 +171,56 @@ export function checkTotals(entries: readonly Entry[], { counters, completions }
   const tried = groupBy(inputsOf(entries, 'count'), (name) => name)
   const counted = groupBy(acknowledged(entries, 'count'), ({ input }) => input)
   const completed = groupBy(completions, (id) => id)
+  const refused = answersIn(entries).filter(({ outcome }) => outcome === 'not-applied')
   const tasks = new Set([...acknowledged(entries, 'add').map(({ input }) => input), ...completions])
   return {
     'an acknowledged increment counts once, and an unanswered one at most once': [...tried].flatMap(([name, calls]) => {
       const total = counters[name] ?? 0
       const values = counted.get(name)?.map(({ value }) => value as number) ?? []
-      const isRight =
-        new Set(values).size === values.length && values.every((value) => value <= total) && total <= calls.length
-      return isRight ? [] : [`${name} is ${total} after ${calls.length} calls and ${values.length} answers`]
+      const most = calls.length - refused.filter((call) => call.name === 'count' && call.input === name).length
+      const isRight = new Set(values).size === values.length && values.every((value) => value <= total) && total <= most
+      return isRight ? [] : [`${name} is ${total} after ${most} calls that may count, and ${values.length} answers`]
     }),
     'each task completes once': [...tasks]
       .filter((id) => completed.get(id)?.length !== 1)
       .map((id) => `${id} has completed ${completed.get(id)?.length ?? 0} times`),
+    'a task that was not added does not run': refused
+      .filter(({ name, input }) => name === 'add' && completed.has(input))
+      .map(({ input }) => input),
   }
+}
+
+/** Returns how often each exemption was used. */
+export function countExemptions(entries: readonly Entry[], rules: Rules): (readonly [string, number])[] {
+  const used = judgeLosses(historiesOf(entries), rules).flatMap(({ exemption }) => exemption ?? [])
+  return [...groupBy(used.sort(), (name) => name)].map(([name, uses]) => [name, uses.length])
+}
+
+/** Describes the stops, and how long the visible page has waited for stopped tabs. */
+export function summarizeStops(entries: readonly Entry[], switches: number): string[] {
+  const pages = historiesOf(entries)
+  const stops = pages.flatMap(({ absences }) => absences).filter(({ kind }) => kind.startsWith('stopped'))
+  const returns = (kind: string): number => stops.filter((one) => one.kind === kind && one.to < Infinity).length
+  const notes = (text: RegExp): Entry[] => pages.flatMap((page) => page.notes(text))
+  const opens = answersIn(entries).filter(({ name, isTimed }) => name === 'open' && isTimed)
+  // A tab that is closed while it is stopped records no end of its stop, but that it is left.
+  const spans = pages.flatMap((page) =>
+    page.absences
+      .filter((one) => stops.includes(one))
+      .map(({ from, to }) => ({ from, to: to < Infinity ? to : page.lastAt })),
+  )
+  const firstWrites = pages
+    .flatMap((page) => page.firstWritesWhenShown())
+    .filter(({ at }) => spans.some(({ from, to }) => from < at && at < to))
+    .map(({ at, since }) => Math.round(at - since))
+    .sort((a, b) => a - b)
+  return [
+    `returns from a stop: ${returns('stopped')} with company, ${returns('stopped alone')} alone, ${returns('stopped as the only page')} as the only page`,
+    `${notes(/^busy while hidden$/).length} blocks of a hidden page, ${notes(/^older$/).length} pages of an older release`,
+    `${pages.flatMap(({ waits }) => waits).length} waits for a stopped tab in ${switches} switches`,
+    `${opens.filter(({ at, since }) => at - since <= 3000).length} of ${opens.length} new pages had written their session within 3 s`,
+    `beside a stopped tab, the shown tab's first write took a median of ${firstWrites[firstWrites.length >> 1] ?? '?'} ms (${firstWrites.length} returns)`,
+  ]
 }
 
 /** Describes what has happened, and how long the visible page's calls have taken. */
@@ -157,10 +238,8 @@ export function summarize(entries: readonly Entry[]): string[] {
     `${(100 - (100 * calls.filter(isSlow).length) / Math.max(1, calls.length)).toFixed(1)} %`
   const timed = answers.filter(({ isTimed }) => isTimed)
   const notes = (text: string): number => entries.filter((entry) => entry.kind === 'note' && entry.text === text).length
-  const woken = answers.filter(({ excuse }) => excuse === 'woken')
   return [
     `${answers.length} calls, ${notes('resumed')} returns from a freeze, ${notes('restored')} from the back/forward cache`,
-    `${woken.length} calls rejected because a woken page did not know of its lost session`,
     `${share(timed)} of the visible page's ${timed.length} calls took under a second`,
     [...groupBy(timed, ({ name }) => name)].map(([name, calls]) => `${name} ${share(calls)}`).join(', '),
   ]

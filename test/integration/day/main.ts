@@ -1,5 +1,5 @@
 // `npm run test:day -- [--seeds A-B] [--actions N] [--vote tabs,server] [--engine firefox|webkit]
-// [--release 0.7] [--no-exchange] [--session-timeout MS] [--stop]`
+// [--release 0.7] [--beside 0.8] [--no-exchange] [--session-timeout MS] [--stop]`
 // A black-box test of everyday browsing, in which every error is a failure: see docs/testing.md.
 //
 // Browsers impose these limits, which docs/reference/tabs.md lists too:
@@ -28,14 +28,16 @@ import { ENGINES, launch } from '../engines/engines.ts'
 import { within } from '../engines/trail.ts'
 import {
   checkPages,
-  checkStoppedPages,
+  checkPagesSoFar,
+  checkRates,
   checkTotals,
+  countExemptions,
   inputsOf,
+  type Rules,
   summarize,
-  summarizeWaits,
+  summarizeStops,
   timeOf,
   type Violations,
-  withoutWaitsForBlockedVoters,
 } from './checks.ts'
 import { leaveOlderLog, OLDER_COUNTER } from './older-log.ts'
 import type { Totals } from './page.ts'
@@ -45,6 +47,9 @@ import { User } from './user.ts'
 const ANDROID =
   'Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/150.0.0.0 Mobile Safari/537.36'
 
+/** The day prints its progress after this many actions. */
+const PROGRESS_EVERY = 20
+
 const { values } = parseArgs({
   options: {
     seeds: { type: 'string', default: '1' },
@@ -52,6 +57,7 @@ const { values } = parseArgs({
     vote: { type: 'string', default: 'tabs,server' },
     engine: { type: 'string', default: 'chromium' },
     release: { type: 'string' },
+    beside: { type: 'string' },
     'no-exchange': { type: 'boolean', default: false },
     'session-timeout': { type: 'string', default: '10000' },
     stop: { type: 'boolean', default: false },
@@ -62,6 +68,7 @@ const actions = Number(values.actions)
 const sessionTimeout = Number(values['session-timeout'])
 const votes = values.vote.split(',')
 const release = RELEASES.find((one) => one === values.release)
+const beside = RELEASES.find((one) => one === values.beside)
 const engine = ENGINES.find(({ name }) => values.engine !== 'chromium' && name.toLowerCase().startsWith(values.engine))
 
 function refuse(problem: string): never {
@@ -73,6 +80,7 @@ if (!(actions > 0 && sessionTimeout > 0)) refuse('--actions and --session-timeou
 if (!votes.every((vote) => vote === 'tabs' || vote === 'server')) refuse('--vote takes some of tabs,server.')
 if (!['chromium', 'firefox', 'webkit'].includes(values.engine)) refuse('--engine takes chromium, firefox or webkit.')
 if (release !== values.release) refuse(`--release takes one of: ${RELEASES.join(', ')}`)
+if (beside !== values.beside) refuse(`--beside takes one of: ${RELEASES.join(', ')}`)
 if (values.stop && values.engine === 'firefox') refuse('--stop needs Chromium or WebKit.')
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
@@ -87,10 +95,27 @@ async function startChromium(userDataDir: string, seed: number): Promise<Browser
   return launch({ executablePath, userDataDir, args, ignoreDefaultArgs: [...AWAKE] })
 }
 
-async function play(user: User, vote: string, hasOlderLog: boolean): Promise<Violations> {
+/** Takes the actions, and prints the progress and each violation as soon as it is certain. */
+async function act(user: User, rules: Rules): Promise<void> {
+  const began = Date.now()
+  const printed = new Set<string>()
+  for (let n = 1; n <= actions; n++) {
+    await within(user.act())
+    for (const [promise, found] of Object.entries(checkPagesSoFar([...user.entries.values()], rules)))
+      for (const line of found.filter((one) => !printed.has(one))) {
+        printed.add(line)
+        console.log(`  action ${n}, not true: ${promise}: ${line}`)
+      }
+    if (n % PROGRESS_EVERY !== 0 && n !== actions) continue
+    const seconds = ((Date.now() - began) / 1000 / n).toFixed(1)
+    console.log(`  ${n} of ${actions} actions, ${seconds} s each, ${printed.size} violations`)
+  }
+}
+
+async function play(user: User, vote: string, rules: Rules, hasOlderLog: boolean): Promise<Violations> {
   await within(user.open())
   await within(user.run(vote === 'server' ? 'day.giveVoteToServer()' : 'day.use()'))
-  for (let n = 0; n < actions; n++) await within(user.act())
+  await act(user, rules)
   await within(user.tidyUp())
   await within(user.run('day.finish()'))
   await within(user.collect())
@@ -124,6 +149,7 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   const hasOlderLog = wantsOlderLog && HAS_HISTORY
   const site = await serveSite(join(folder, 'site'), {
     release,
+    beside,
     hasOlderLog,
     hasExchange: !values['no-exchange'],
     options: { ensemble: 'day', sessionTimeout, ...group },
@@ -135,19 +161,29 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   browser.onlog = log
   try {
     if (hasOlderLog) await within(leaveOlderLog(browser, site.url))
-    const user = new User(browser, site.url, seed, values.stop ? 'stopped' : 'frozen', (line) => log(`USER ${line}`))
-    const ending = await play(user, vote, hasOlderLog).catch(
+    const habits = {
+      hiddenTabs: values.stop ? 'stopped' : 'frozen',
+      sessionTimeout,
+      hasOlderPages: beside !== undefined,
+    } as const
+    const rules = {
+      sessionTimeout,
+      stopsTabs: values.stop,
+      blocksVoters: values.engine === 'webkit' && vote === 'tabs',
+    }
+    const user = new User(browser, site.url, seed, habits, (line) => log(`USER ${line}`))
+    const ending = await play(user, vote, rules, hasOlderLog).catch(
       (error): Violations => ({ 'the day ends': [String(error)] }),
     )
     await within(user.collect()).catch((error) => log(`The last entries are missing: ${error}`))
     const entries = [...user.entries.values()].sort((a, b) => a.at - b.at)
     for (const { at, page, ...rest } of entries) log(`${page} ${JSON.stringify(rest)}`, at)
-    const check = values.stop ? checkStoppedPages : checkPages
-    const judged = values.engine === 'webkit' && vote === 'tabs' ? withoutWaitsForBlockedVoters(entries) : entries
-    const broken = Object.entries({ ...check(judged), ...ending }).filter(([, found]) => found.length > 0)
+    const violations = { ...checkPages(entries, rules), ...checkRates(entries, rules, user.switches), ...ending }
+    const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
     console.log(`seed ${seed}, vote at the ${vote}: ${broken.length === 0 ? 'passed' : `FAILED, see \`sort ${file}\``}`)
-    const waits = values.stop ? summarizeWaits(entries, user.switches) : []
-    for (const line of [...summarize(entries), ...waits]) console.log(`  ${line}`)
+    const stops = values.stop ? summarizeStops(entries, user.switches) : []
+    const excused = countExemptions(entries, rules).map(([name, count]) => `excused: ${count} ${name}`)
+    for (const line of [...summarize(entries), ...stops, ...excused]) console.log(`  ${line}`)
     for (const [promise, found] of broken)
       console.log([`  not true: ${promise} (${found.length})`, ...found.slice(0, 5)].join('\n    '))
     return broken.length === 0

@@ -1,8 +1,11 @@
 // The application of the ordinary day. `application` runs in each page, so it can use no import.
-import type { Keeper, KeeperOpenOptions, LockLostError } from '../../../src/index.ts'
+// It only records what happens, and checks.ts decides what is allowed.
+import type { FencingToken, Keeper, KeeperError, KeeperOpenOptions, LockLostError } from '../../../src/index.ts'
 
 export interface Settings {
   readonly library: string
+  /** The library of the pages whose address has the parameter `older`. */
+  readonly olderLibrary?: string
   readonly options: KeeperOpenOptions
   /** If true, a page with a blocked main thread counts as stopped. */
   readonly linksNeedMainThread: boolean
@@ -14,20 +17,32 @@ export interface Answer {
   readonly input: string
   readonly since: number
   readonly value?: number | undefined
+  /** The error's code, a colon, and its text. */
   readonly error?: string
-  /** Why the call may fail: its page has stopped meanwhile, or had only just woken. */
-  readonly excuse: 'stopped' | 'woken' | null
+  readonly outcome?: KeeperError['outcome']
   /** True if the page was visible, and has run throughout the call. */
   readonly isTimed: boolean
+  /** For how many milliseconds the page stayed visible and running, from the start of the call. */
+  readonly watched: number
 }
 
-type Observation =
+/** A hold or a term. */
+interface Held {
+  readonly signal: AbortSignal
+  readonly token: FencingToken
+}
+
+export type Observation =
   | Answer
   | { readonly kind: 'call'; readonly name: string; readonly input: string }
+  /** The signal of a hold or a term has become live, or has aborted. */
+  | { readonly kind: 'granted' | 'ended'; readonly name: string; readonly token: number }
+  /** A hold or a term has ended, or its page has stopped running. */
   | { readonly kind: 'held'; readonly name: string; readonly since: number }
-  | { readonly kind: 'aborted' | 'overlap' | 'error' | 'note'; readonly text: string }
+  /** `aborted` is the loss of a hold, a term or the session. */
+  | { readonly kind: 'aborted' | 'error' | 'note'; readonly text: string }
 
-/** What a page has observed. Times are those of `Date.now()`. */
+/** What a page has observed. Times are those of `Date.now()`, with a fraction for their order. */
 export type Entry = Observation & { readonly page: string; readonly at: number }
 
 /** What the ensemble holds in the evening. */
@@ -37,57 +52,63 @@ export interface Totals {
   readonly completions: readonly string[]
 }
 
-/** Starts the application, and returns what the user can do with it. */
-export function application({ library, options, linksNeedMainThread }: Settings) {
-  const page = `${new URLSearchParams(location.search).get('page')}-${crypto.randomUUID().slice(0, 4)}`
+/**
+ * Starts the application, and returns what the user can do with it. With `lock=no` in its address,
+ * the page neither holds a lock of its own nor runs for leader.
+ */
+export function application({ library, olderLibrary, options, linksNeedMainThread }: Settings) {
+  const parameters = new URLSearchParams(location.search)
+  const page = `${parameters.get('page')}-${crypto.randomUUID().slice(0, 4)}`
   const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
   let serial = 0
+  let latest = 0
+  const now = (): number => {
+    latest = Math.max(Date.now(), latest + 1 / 128)
+    return latest
+  }
   // Only localStorage takes the last entries of a page that closes.
-  const record = (what: Observation): void =>
-    localStorage.setItem(`day ${page} ${serial++}`, JSON.stringify({ page, at: Date.now(), ...what }))
+  const record = (what: Observation, at = now()): void =>
+    localStorage.setItem(`day ${page} ${serial++}`, JSON.stringify({ page, at, ...what }))
   const complain = (...words: unknown[]): void => record({ kind: 'error', text: words.join(' ') })
   console.error = complain
   console.warn = complain
   addEventListener('error', ({ message }) => complain(message))
   addEventListener('unhandledrejection', ({ reason }) => complain('unhandled', reason, reason?.stack))
 
-  /** A page is `woken` until it knows whether its session has survived. */
-  let state: 'running' | 'stopped' | 'woken' = 'running'
   /** Aborts when the page stops, and is replaced when it wakes. */
   let awake = new AbortController()
-  /** The value of `awake.signal` during the last increment that has succeeded. */
-  let provenAwake = awake.signal
-  let onProven: (() => void) | null = null
-  /** Resolves the current `useUntilAdvised`. */
+  /** The time since which the user no longer watches the page. Replaced when she does again. */
+  let watch: { endedAt: number | null } = { endedAt: document.hidden ? 0 : null }
+  /** Resolves the current wait of the user. */
   let onAdvice = (): void => undefined
   let isAdvised = false
-  let blocks = 0
-  const holds = new Map<AbortSignal, string>()
+  let isLeading = false
+  /** From when on the hidden page certainly knows of a link to another tab. */
+  let knowsLinkAt = Number.POSITIVE_INFINITY
   const pending = new Set<Promise<unknown>>()
 
+  function endWatch(): void {
+    watch.endedAt ??= now()
+  }
+  function beginWatch(): void {
+    if (!document.hidden && watch.endedAt !== null) watch = { endedAt: null }
+  }
   function stop(text: string): void {
     record({ kind: 'note', text })
-    state = 'stopped'
+    endWatch()
     awake.abort()
   }
-  function wake(text: string): void {
-    if (state !== 'stopped') return
-    record({ kind: 'note', text })
-    state = 'woken'
+  function wake(text: string, at?: number): void {
+    if (!awake.signal.aborted) return
+    record({ kind: 'note', text }, at)
+    beginWatch()
     awake = new AbortController()
-    const enterAll = (): void => {
-      for (const [signal, name] of holds) if (before.has(signal)) enter(name, signal)
-    }
-    const before = new Set(holds.keys())
-    if (text === 'resumed' || text === 'restored') enterAll()
-    // No event tells the keeper of a stop or a block, so the holds count from the next write.
-    onProven = text === 'continued' || text === 'unblocked' ? enterAll : null
     void round()
   }
   let isLeft = false
   // Firefox and WebKit abort a page's imports as soon as a navigation begins.
   if (!('onfreeze' in document)) addEventListener('beforeunload', () => stop('leaving'))
-  // These two run before the library's listeners. The other two run as an application's do.
+  // These two run before the library's listeners. The others run as an application's do.
   addEventListener('freeze', () => stop('frozen'), { capture: true })
   addEventListener(
     'pagehide',
@@ -103,37 +124,37 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     wake('restored')
   })
 
-  /**
-   * Holds the Web Lock of this name while `signal` is live and the page runs. Each page steals it,
-   * so that a slow release is no alarm: only a page that is robbed while it is inside reports one.
-   */
-  function enter(name: string, signal: AbortSignal): void {
-    if (signal.aborted || awake.signal.aborted) return
-    const since = Date.now()
-    const ends = [signal, awake.signal]
-    const left = Promise.race(ends.map(untilAborted)).then(() => record({ kind: 'held', name, since }))
-    navigator.locks
-      .request(`day ${name}`, { steal: true }, () => left)
-      .catch(() => {
-        if (!ends.some(({ aborted }) => aborted)) record({ kind: 'overlap', text: name })
-      })
-  }
+  document.addEventListener('visibilitychange', () => {
+    if (document.hidden) {
+      endWatch()
+      return void watchLinks()
+    }
+    // Chromium makes a cached page visible just before `pageshow`.
+    if (isLeft) return
+    record({ kind: 'note', text: 'shown' })
+    beginWatch()
+    void round()
+  })
 
   function untilAborted(signal: AbortSignal): Promise<unknown> {
     return new Promise((resolve) => (signal.aborted ? resolve(null) : signal.addEventListener('abort', resolve)))
   }
 
-  /** Checks a hold or a term, and resolves when it has ended. */
-  async function check(name: string, signal: AbortSignal): Promise<void> {
-    const stopped = awake.signal
-    holds.set(signal, name)
-    enter(name, signal)
+  /** Records a hold or a term, and resolves when it has ended. */
+  async function follow(name: string, hold: Held): Promise<void> {
+    const { signal } = hold
+    const token = Number(hold.token.zxid)
+    const since = now()
+    const end = (): void => {
+      record({ kind: 'ended', name, token })
+      const { loss } = signal.reason as LockLostError
+      if (loss !== 'released') record({ kind: 'aborted', text: `${name}: ${loss}` })
+    }
+    record({ kind: 'granted', name, token })
+    if (signal.aborted) end()
+    else signal.addEventListener('abort', end)
+    void Promise.race([signal, awake.signal].map(untilAborted)).then(() => record({ kind: 'held', name, since }))
     await untilAborted(signal)
-    holds.delete(signal)
-    const { loss } = signal.reason as LockLostError
-    // A hold that has survived a stop counts again once its page has written.
-    const isExcused = stopped.aborted && provenAwake.aborted
-    if (loss !== 'released' && !isExcused) record({ kind: 'aborted', text: `${name}: ${loss}` })
   }
 
   /** Makes the user wait for this work, so that the day fails if it hangs. */
@@ -146,28 +167,21 @@ export function application({ library, options, linksNeedMainThread }: Settings)
 
   /** Records a call and its outcome. Resolves with null if it fails. */
   async function call<T>(name: string, input: string, act: () => Promise<T>): Promise<T | null> {
-    const before = { state, blocks, stopped: awake.signal, isVisible: !document.hidden }
-    const since = Date.now()
-    const answer = (outcome: Pick<Answer, 'value' | 'error'>): void => {
-      const isWoken = before.state === 'woken' && outcome.error?.startsWith('SessionExpired')
-      const excuse = before.stopped.aborted ? 'stopped' : isWoken ? 'woken' : null
-      const isTimed = before.isVisible && !document.hidden && !before.stopped.aborted && before.blocks === blocks
-      record({ kind: 'answer', name, input, since, excuse, isTimed, ...outcome })
+    const before = watch
+    const since = now()
+    const answer = (outcome: Pick<Answer, 'value' | 'error' | 'outcome'>): void => {
+      const watched = Math.max(0, (before.endedAt ?? now()) - since)
+      record({ kind: 'answer', name, input, since, isTimed: before.endedAt === null, watched, ...outcome })
     }
     record({ kind: 'call', name, input })
     try {
       const value = await track(act())
-      if (!before.stopped.aborted) state = 'running'
-      if (!before.stopped.aborted && name === 'count') {
-        provenAwake = before.stopped
-        isAdvised = false
-        onProven?.()
-        onProven = null
-      }
+      if (name === 'count' || name === 'open') isAdvised = false
       answer({ value: typeof value === 'number' ? value : undefined })
       return value
     } catch (error) {
-      answer({ error: `${(error as { code?: string }).code}: ${error}` })
+      const { code, outcome } = error as KeeperError
+      answer({ error: `${code}: ${error}`, outcome })
       return null
     }
   }
@@ -196,12 +210,11 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     const keeper = await insist('open', () => tabkeeper.Keeper.open({ ...options, ...secret, onNotice }))
     keeper.addEventListener('state', ({ detail }) => {
       record({ kind: 'note', text: `${detail.state}: ${detail.reason}` })
-      if (detail.state === 'lost' && state === 'woken') state = 'running'
+      if (detail.state === 'lost') record({ kind: 'aborted', text: 'session' })
     })
     keeper.addEventListener('ensemble', ({ detail }) => record({ kind: 'note', text: JSON.stringify(detail) }))
     await insist('create', () => keeper.create('/completions', null, { ifMissing: true }).then(() => true))
-    void keeper.election('leader').lead(({ signal }) => check('leader', signal), { rejoin: true })
-    void holdOwnLock(keeper)
+    if (parameters.get('lock') !== 'no') compete(keeper)
     void insist('worker', () =>
       keeper.queue('work').worker({
         work: async (_: unknown, { id, signal, alsoCommit }) => {
@@ -217,11 +230,24 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     return keeper
   }
 
-  /** Each page always has a hold, so that every disturbance meets one. */
+  let competes = false
+  /** Gives the page a hold at all times, so that every disturbance meets one. Idempotent. */
+  function compete(keeper: Keeper): void {
+    if (competes) return
+    competes = true
+    const lead = async (term: Held): Promise<void> => {
+      isLeading = true
+      await follow('leader', term)
+      isLeading = false
+    }
+    void keeper.election('leader').lead(lead, { rejoin: true })
+    void holdOwnLock(keeper)
+  }
+
   async function holdOwnLock(keeper: Keeper): Promise<never> {
     for (let n = 0; ; n++) {
       const hold = await insist('acquire', () => keeper.locks.acquire(`${page} ${n}`))
-      await check(hold.name, hold.signal)
+      await follow(hold.name, hold)
       await call('release', '', () => hold.release())
     }
   }
@@ -236,11 +262,12 @@ export function application({ library, options, linksNeedMainThread }: Settings)
   function round(): Promise<unknown> {
     const calls = opened.then((keeper) =>
       Promise.all([
+        call('read', '', () => keeper.cell('cell').get()),
         ...['shared', page].map((name) => call('count', name, () => keeper.counter(name).add(1))),
         addTask(keeper),
         call('lock', 'shared', () =>
           keeper.locks.request('shared', async (hold) => {
-            void check('shared', hold.signal)
+            void follow('shared', hold)
             await keeper.multi([hold.guard(), { op: 'setData', path: '/completions', data: page }])
           }),
         ),
@@ -249,7 +276,33 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     return track(calls)
   }
 
-  const loading = import(library)
+  const write = (): Promise<unknown> => opened.then((keeper) => call('count', page, () => keeper.counter(page).add(1)))
+
+  /** Resolves with whether the replica has a link, and with false if it does not answer promptly. */
+  function isLinked(): Promise<boolean> {
+    const inspected = opened.then((keeper) => keeper.inspect())
+    const hasLink = inspected.then(({ links }) => links.some(({ state }) => state === 'open'))
+    return Promise.race([hasLink.catch(() => false), sleep(200).then(() => false)])
+  }
+
+  /** The page learns of a link with its worker's next tick, which may take a second. */
+  async function watchLinks(): Promise<void> {
+    for (const end = Date.now() + 3000; Date.now() < end && document.hidden; await sleep(200))
+      if (await isLinked()) knowsLinkAt = Math.min(knowsLinkAt, Date.now() + 1100)
+  }
+
+  /** Resolves with 'advised' as soon as a notice asks the user to show another tab. */
+  function untilAdvised(work: Promise<unknown>): Promise<'advised' | 'done'> {
+    return new Promise((resolve) => {
+      onAdvice = () => resolve('advised')
+      if (isAdvised) onAdvice()
+      void work.then(() => resolve('done'))
+    })
+  }
+
+  const isOlder = olderLibrary !== undefined && parameters.has('older')
+  if (isOlder) record({ kind: 'note', text: 'older' })
+  const loading = import(isOlder ? olderLibrary : library)
   const opened = open()
   let isEvening = false
   void (async () => {
@@ -261,18 +314,35 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     /** Resolves when a new round and all earlier ones have ended. */
     use: async (): Promise<void> => void (await Promise.all([round(), ...pending])),
     /** Like `use`, but resolves with 'advised' when a notice asks the user to show another tab. */
-    useUntilAdvised: (): Promise<'advised' | 'done'> =>
-      new Promise((resolve) => {
-        onAdvice = () => resolve('advised')
-        if (isAdvised) onAdvice()
-        void Promise.all([round(), ...pending]).then(() => resolve('done'))
-      }),
-    willBeStopped: (): void => stop('stopped'),
-    wasStopped: (): void => wake('continued'),
+    useUntilAdvised: () => untilAdvised(Promise.all([round(), ...pending])),
+    write,
+    writeUntilAdvised: () => untilAdvised(write()),
+    readUntilAdvised: (ms: number) => untilAdvised(sleep(ms)),
+    compete: async (): Promise<void> => compete(await opened),
+    async untilUnlinked(): Promise<void> {
+      const keeper = await opened
+      while ((await keeper.inspect()).links.some(({ state }) => state === 'open')) await sleep(100)
+      // The page learns it with its worker's next tick.
+      await sleep(500)
+    },
+    async willBeHidden(): Promise<void> {
+      knowsLinkAt = (await isLinked()) ? Date.now() + 250 : Number.POSITIVE_INFINITY
+    },
+    /** `isOnly` is true if no other page is open, or will be before this one continues. */
+    async willBeStopped(isOnly = false): Promise<void> {
+      // A browser stops only a page that knows that it is hidden.
+      while (!document.hidden) await new Promise((resolve) => document.addEventListener('visibilitychange', resolve))
+      const isAlone = !options.signaling && !(Date.now() >= knowsLinkAt && (await isLinked()))
+      stop(!isAlone ? 'stopped' : isOnly ? 'stopped as the only page' : 'stopped alone')
+    },
+    /** `at` is when the process continued. */
+    wasStopped: (at?: number): void => wake('continued', at),
     block(ms: number): void {
-      blocks += 1
+      record({ kind: 'note', text: document.hidden ? 'busy while hidden' : 'busy' })
       if (linksNeedMainThread) stop('blocked')
+      endWatch()
       for (const end = performance.now() + ms; performance.now() < end; );
+      beginWatch()
       wake('unblocked')
     },
     async giveVoteToServer(): Promise<void> {
@@ -287,7 +357,8 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     async finish(): Promise<void> {
       isEvening = true
       await Promise.all(pending)
-      while (![...holds.values()].includes('leader')) await sleep(100)
+      compete(await opened)
+      while (!isLeading) await sleep(100)
     },
     async totals(names: readonly string[]): Promise<Totals> {
       const keeper = await opened

@@ -17,19 +17,24 @@ const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,
 const STAY_OUT_OF_CACHE = `if (navigator.userAgent.includes('Firefox/'))
   navigator.locks.request('uncached', { mode: 'shared' }, () => new Promise(() => {}))`
 
-export interface SiteOptions extends Omit<Settings, 'library'> {
+export interface SiteOptions extends Omit<Settings, 'library' | 'olderLibrary'> {
   /** The default is today's build. */
   readonly release: Release | undefined
+  /** The release that some pages run instead. */
+  readonly beside?: Release | undefined
   readonly hasExchange: boolean
   /** If true, the site also has the library of 0.7, which writes that log. */
   readonly hasOlderLog: boolean
 }
 
 /** Serves `index.html`, which runs the application, and `elsewhere.html`, which has no keeper. */
-export function serveSite(folder: string, { release, hasExchange, hasOlderLog, ...rest }: SiteOptions): Promise<Site> {
+export function serveSite(folder: string, options: SiteOptions): Promise<Site> {
+  const { release, beside, hasExchange, hasOlderLog, ...rest } = options
   cpSync(release ? builtFile(release, 'page') : join(TOP, 'lib'), join(folder, 'lib'), { recursive: true })
   if (hasOlderLog) cpSync(builtFile('0.7', 'page'), join(folder, '0.7'), { recursive: true })
-  const settings: Settings = { ...rest, library: release ? './lib/tabkeeper.js' : './lib/index.js' }
+  if (beside) cpSync(builtFile(beside, 'page'), join(folder, 'older'), { recursive: true })
+  const library = release ? './lib/tabkeeper.js' : './lib/index.js'
+  const settings: Settings = { ...rest, library, olderLibrary: './older/tabkeeper.js' }
   const script = [
     SWITCH_ON,
     STAY_OUT_OF_CACHE,

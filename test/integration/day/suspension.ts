@@ -5,6 +5,8 @@ import { processOf } from '../engines/process.ts'
 
 /** Long enough to tell a page's process from the others, which are stopped or nearly idle. */
 const BUSY_MS = 150
+/** The time in which the browser has sent a tab's process an event, in milliseconds. */
+const EVENT_MS = 30
 
 export class Suspension {
   readonly #tab: Tab
@@ -20,23 +22,42 @@ export class Suspension {
   /** Must be called before the tab is hidden, because a navigation may have changed its process. */
   async prepare(): Promise<void> {
     this.#pid = await processOf(this.#tab, BUSY_MS)
+    await this.#tab.run('window.day?.willBeHidden()')
   }
 
-  stopAfter(ms: number): void {
+  /** `isOnly` is true if no other page is open, or will be before this one continues. */
+  stopAfter(ms: number, { isOnly = false } = {}): void {
     this.#cancelled = new AbortController()
     const stop = async (): Promise<boolean> => {
-      await this.#tab.run('window.day?.willBeStopped()')
+      await this.#tab.run(`window.day?.willBeStopped(${isOnly})`)
       return process.kill(this.#pid, 'SIGSTOP')
     }
     this.#stopping = sleep(ms, null, { signal: this.#cancelled.signal }).then(stop, () => false)
   }
 
-  /** Lets the process run, and resolves with whether it was stopped. */
+  /** Shows the tab. If it is stopped, that event is waiting when its process continues. */
+  async show(): Promise<void> {
+    if (!(await this.#cancel())) return this.#tab.show?.()
+    const shown = this.#tab.show?.()
+    await sleep(EVENT_MS)
+    const at = Date.now()
+    process.kill(this.#pid, 'SIGCONT')
+    await shown
+    await this.#tab.run(`window.day?.wasStopped(${at})`)
+  }
+
+  /** Lets the process run, and resolves with whether it was stopped. The page is not told. */
   async end(): Promise<boolean> {
+    const wasStopped = await this.#cancel()
+    if (wasStopped) process.kill(this.#pid, 'SIGCONT')
+    return wasStopped
+  }
+
+  /** Resolves with whether the process is stopped. */
+  async #cancel(): Promise<boolean> {
     this.#cancelled.abort()
     const wasStopped = await this.#stopping
     this.#stopping = Promise.resolve(false)
-    if (wasStopped) process.kill(this.#pid, 'SIGCONT')
     return wasStopped
   }
 }

@@ -12,8 +12,19 @@ const LONG_MS = 12_000
 /** When a hidden tab's process is stopped, in milliseconds. */
 const STOP_AFTER_MS = [0, 100, 2000]
 
+/** After this many milliseconds, a hidden page knows that it has a link to the visible one. */
+const LINKED_MS = 1500
+
 /** What the browser does to hidden tabs. */
 export type HiddenTabs = 'frozen' | 'stopped'
+
+export interface Habits {
+  readonly hiddenTabs: HiddenTabs
+  /** In milliseconds. */
+  readonly sessionTimeout: number
+  /** If true, every third page runs an older release. */
+  readonly hasOlderPages: boolean
+}
 
 /** Each action is drawn from a deck of these cards, so that a short day has all of them too. */
 const DECK = {
@@ -28,9 +39,14 @@ const DECK = {
   block: 1,
   read: 1,
 }
-type Action = keyof typeof DECK
+/**
+ * A day with stopped tabs begins with these scenes, in which a page is away for longer than its
+ * session timeout. They take long, so only one of them is added to each later deck.
+ */
+const SCENES = ['putAway', 'returnLate', 'blockHidden'] as const
+type Action = keyof typeof DECK | (typeof SCENES)[number]
 
-const TAKE_ENTRIES = `Object.entries(localStorage).filter(([key]) => key.startsWith('day '))
+export const TAKE_ENTRIES = `Object.entries(localStorage).filter(([key]) => key.startsWith('day '))
   .map((entry) => (localStorage.removeItem(entry[0]), entry))`
 
 interface OpenTab {
@@ -49,7 +65,7 @@ export class User {
   readonly entries = new Map<string, Entry>()
   /** How often the visible tab has changed. */
   switches = 0
-  readonly #hiddenTabs: HiddenTabs
+  readonly #habits: Habits
   readonly #browser: Browser
   readonly #url: string
   readonly #random: Random
@@ -57,14 +73,28 @@ export class User {
   /** The last one is visible. */
   #tabs: OpenTab[] = []
   #cards: Action[] = []
+  readonly #firstActions: Action[]
+  /** The tabs that are not stopped when they are hidden. */
+  #keptRunning: readonly OpenTab[] = []
+  #decks = 0
   #pages = 0
 
-  constructor(browser: Browser, url: string, seed: number, hiddenTabs: HiddenTabs, log: (line: string) => void) {
-    this.#hiddenTabs = hiddenTabs
+  constructor(browser: Browser, url: string, seed: number, habits: Habits, log: (line: string) => void) {
+    this.#habits = habits
+    this.#firstActions = this.#stopsTabs ? [...SCENES] : []
     this.#browser = browser
     this.#url = url
     this.#random = new Random(seed, 'day')
     this.#log = log
+  }
+
+  get #stopsTabs(): boolean {
+    return this.#habits.hiddenTabs === 'stopped'
+  }
+
+  /** A time after which the session of a page that does not run has expired, in milliseconds. */
+  get #longAway(): number {
+    return this.#habits.sessionTimeout + 2000
   }
 
   get #visible(): OpenTab {
@@ -87,30 +117,44 @@ export class User {
 
   /** Takes the next action, and usually waits for the visible page's calls. */
   async act(): Promise<void> {
-    const action = this.#draw()
+    const action = this.#firstActions.shift() ?? this.#draw()
     this.#log(`${action} in ${this.#visible.name}, of ${this.#tabs.length} tabs`)
     await this.#actions[action]()
-    if (this.#hiddenTabs === 'frozen') for (const hidden of this.#hidden) await this.#freezeIfDue(hidden)
-    await (this.#random.is(0.8) ? this.#use() : this.run('window.day?.loaded()'))
+    if (!this.#stopsTabs) for (const hidden of this.#hidden) await this.#freezeIfDue(hidden)
+    if (!this.#random.is(0.8)) await this.run('window.day?.loaded()')
+    // A lock or a result may need the end of a stopped page's session, which is rarely worth a wait.
+    else await (this.#stopsTabs && this.#random.is(0.85) ? this.#write() : this.#use())
     await sleep(this.#random.int(0, 500))
     await this.collect()
   }
 
-  /**
-   * Waits for the visible page's calls. If a notice asks for the other tabs, they run meanwhile.
-   */
+  /** Waits for the visible page's calls. */
   async #use(): Promise<void> {
-    if ((await this.run('window.day?.useUntilAdvised()')) !== 'advised') return
+    if ((await this.run('window.day?.useUntilAdvised()')) === 'advised') await this.#followNotice()
+  }
+
+  async #write(): Promise<void> {
+    if ((await this.run('window.day?.writeUntilAdvised()')) === 'advised') await this.#followNotice()
+  }
+
+  async #read(ms: number): Promise<void> {
+    const time = sleep(ms)
+    if ((await this.run(`window.day?.readUntilAdvised(${ms})`)) === 'advised') await this.#followNotice()
+    await time
+  }
+
+  /** Looks at each other tab. They keep running until the visible page's calls are answered. */
+  async #followNotice(): Promise<void> {
     this.#log('follows the notice')
-    for (const hidden of this.#hidden) await this.#continue(hidden)
+    for (const tab of this.#tabs) await this.#bringToFront(tab)
     await this.run('day.use()')
-    for (const { suspension } of this.#hidden) suspension?.stopAfter(this.#random.pick(STOP_AFTER_MS))
+    for (const hidden of this.#hidden) this.#stopSoon(hidden)
   }
 
   async open(hash = ''): Promise<void> {
     await this.#tabs.at(-1)?.suspension?.prepare()
     const tab = await this.#browser.tab()
-    const suspension = this.#hiddenTabs === 'stopped' ? new Suspension(tab) : null
+    const suspension = this.#stopsTabs ? new Suspension(tab) : null
     const opened: OpenTab = { name: `t${this.#pages}`, tab, history: [], freezesIn: 0, suspension }
     await this.#show(opened)
     await this.#goto('index', hash)
@@ -118,6 +162,7 @@ export class User {
 
   /** Looks at each tab once more, so that a call that hangs is noticed, and leaves only a new one open. */
   async tidyUp(): Promise<void> {
+    this.#keptRunning = this.#tabs
     for (const tab of [...this.#tabs]) {
       await this.#show(tab)
       await this.#use()
@@ -145,11 +190,64 @@ export class User {
     },
     // As with a print dialog, during which another tab may close.
     block: async () => {
+      // The user could not follow a notice during the block.
+      if (this.#stopsTabs) await this.#write()
       const ms = this.#duration()
       const other = this.#random.is(0.7) ? this.#random.pick(this.#hidden) : undefined
       await Promise.all([this.run(`day.block(${ms})`), other && sleep(300).then(() => this.#close(other))])
     },
-    read: () => sleep(this.#duration()),
+    read: () => this.#read(this.#duration()),
+    putAway: () => this.#putAway(),
+    returnLate: () => this.#returnLate(),
+    blockHidden: () => this.#blockHidden(),
+  }
+
+  /** Closes all other tabs, and spends a long time on another site. */
+  async #putAway(): Promise<void> {
+    for (const hidden of this.#hidden) await this.#close(hidden)
+    const { suspension } = this.#visible
+    await this.run('day.compete()')
+    await this.run('day.use()')
+    await this.run('day.untilUnlinked()')
+    await suspension?.prepare()
+    const otherSite = await this.#browser.tab()
+    await otherSite.show?.()
+    const delay = this.#random.pick(STOP_AFTER_MS)
+    suspension?.stopAfter(delay, { isOnly: true })
+    await sleep(delay + this.#longAway)
+    await suspension?.show()
+    await otherSite.close()
+  }
+
+  /** Returns to a page that was stopped beside a running one, after its session has timed out. */
+  async #returnLate(): Promise<void> {
+    const left = await this.#switchWithoutStop()
+    left.suspension?.stopAfter(LINKED_MS)
+    // The session of an older release lasts longer by a takeover.
+    await this.#read(LINKED_MS + this.#longAway + 1500)
+    await this.#show(left)
+  }
+
+  /** Blocks the main thread of a hidden page that has holds, beside a visible page that runs. */
+  async #blockHidden(): Promise<void> {
+    await this.run('day.compete()')
+    const busy = await this.#switchWithoutStop()
+    await Promise.all([busy.tab.run(`day.block(${this.#longAway})`), this.#read(this.#longAway)])
+    await busy.tab.run('day.write()')
+    this.#stopSoon(busy)
+  }
+
+  /** Shows another page, and resolves with the covered tab, still running, once both have written. */
+  async #switchWithoutStop(): Promise<OpenTab> {
+    const covered = this.#visible
+    await this.#write()
+    this.#keptRunning = [covered]
+    await (this.#tabs.length === 1 ? this.open() : this.#show(this.#random.pick(this.#hidden)))
+    if (this.#visible.history.at(-1) !== 'index') await this.#goto('index')
+    await this.#write()
+    await covered.tab.run('day.write()')
+    this.#keptRunning = []
+    return covered
   }
 
   #duration(): number {
@@ -161,6 +259,7 @@ export class User {
       this.#cards = Object.entries(DECK).flatMap(([action, count]) => Array(count).fill(action))
       // Without these, the number of tabs would stay near its maximum.
       if (this.#tabs.length > 3) this.#cards.push('close', 'close', 'closeOther', 'closeOther')
+      if (this.#stopsTabs) this.#cards.push(SCENES[this.#decks++ % SCENES.length] as Action)
     }
     const action = this.#random.pick(this.#cards.filter(this.#isPossible))
     this.#cards.splice(this.#cards.indexOf(action), 1)
@@ -172,13 +271,17 @@ export class User {
     if (action === 'open' || action === 'duplicate') return this.#tabs.length < TABS_MAX
     if (action === 'switch' || action === 'closeOther') return this.#tabs.length > 1
     if (action === 'back') return history.length > 1
-    return action !== 'block' || history.at(-1) === 'index'
+    return !['block', ...SCENES].includes(action) || history.at(-1) === 'index'
   }
 
   async #goto(file: OpenTab['history'][number], hash = ''): Promise<void> {
     const { name, tab, history } = this.#visible
     history.push(file)
-    await tab.goto(`${this.#url}${file}.html?page=${name}p${this.#pages++}${hash}`)
+    const number = this.#pages++
+    // Only the writes of a page without holds must all succeed after a stop.
+    const lock = this.#stopsTabs && number % 4 >= 2 ? '&lock=no' : ''
+    const older = this.#habits.hasOlderPages && number % 3 === 1 ? '&older' : ''
+    await tab.goto(`${this.#url}${file}.html?page=${name}p${number}${lock}${older}${hash}`)
   }
 
   async #show(shown: OpenTab): Promise<void> {
@@ -187,16 +290,19 @@ export class User {
     if (this.#tabs.includes(shown)) await covered?.suspension?.prepare()
     this.#tabs = [...this.#tabs.filter((tab) => tab !== shown), shown]
     this.switches += 1
-    await this.#continue(shown)
     if (shown.freezesIn === 'frozen') await shown.tab.setLifecycle?.('active')
     // Some tabs never freeze, like one that plays music.
     shown.freezesIn = this.#random.pick([0, 0, 1, 3, Number.POSITIVE_INFINITY])
-    await shown.tab.show?.()
-    covered?.suspension?.stopAfter(this.#random.pick(STOP_AFTER_MS))
+    await this.#bringToFront(shown)
+    if (covered !== undefined) this.#stopSoon(covered)
   }
 
-  async #continue({ tab, suspension }: OpenTab): Promise<void> {
-    if (await suspension?.end()) await tab.run('window.day?.wasStopped()')
+  async #bringToFront({ tab, suspension }: OpenTab): Promise<void> {
+    await (suspension ?? tab).show?.()
+  }
+
+  #stopSoon(hidden: OpenTab): void {
+    if (!this.#keptRunning.includes(hidden)) hidden.suspension?.stopAfter(this.#random.pick(STOP_AFTER_MS))
   }
 
   async #freezeIfDue(hidden: OpenTab): Promise<void> {
