@@ -52,7 +52,8 @@ function newCopy(): string {
   process.once('exit', () => rmSync(dir, { recursive: true, force: true }))
   mkdirSync(join(dir, 'test'), { recursive: true })
   const tests = ['test/fixtures', 'test/scenarios', 'test/simulation', 'test/unit', 'test/conformance']
-  for (const part of ['src', 'tsconfig.base.json', ...tests])
+  // The profile `takeover` uses the checks of the ordinary day.
+  for (const part of ['src', 'tsconfig.base.json', 'test/integration/day', ...tests])
     cpSync(join(top, part), join(dir, part), { recursive: true })
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }\n')
   return dir

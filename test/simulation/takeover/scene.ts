@@ -2,7 +2,9 @@ import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { TIMES } from '../../../src/base/limits.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
 import type { StateChange } from '../../../src/replica/api.ts'
-import { claimedBy, offerPrefix } from '../../../src/storage/names.ts'
+import type { ReplicaServer } from '../../../src/sessions/orders.ts'
+import { Server } from '../../../src/sessions/server.ts'
+import { bootstrapLock, claimedBy, offerPrefix } from '../../../src/storage/names.ts'
 import type { PeerLink } from '../../../src/transport/peer-link.ts'
 import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import type { Peer } from '../../../src/zab/peer.ts'
@@ -20,7 +22,7 @@ import type { ServerPath } from '../witness/server-path.ts'
 import { WitnessDisks } from '../witness/witness-disks.ts'
 import { World } from '../world.ts'
 import { SimulatedLocks } from './web-locks.ts'
-import { TabWorker } from './worker.ts'
+import { TabWorker, type WorkerListener } from './worker.ts'
 
 export const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
 
@@ -66,6 +68,7 @@ export class Scene {
   )
   readonly #network: Network
   readonly #voters: 1 | 3
+  readonly #hasSessions: boolean
   readonly #path: ServerPath | null
   /** The ends of the link between two workers, by their ids. */
   readonly #links = new Map<string, { readonly workers: readonly TabWorker[]; readonly ends: PeerLink[] }>()
@@ -79,12 +82,14 @@ export class Scene {
   #ids = 0
   #broken: unknown = null
 
-  constructor(seed: number, hasServer: boolean) {
+  /** With `sessions`, the replicas run the product's server, and pages start their workers. */
+  constructor(seed: number, kind: 'numbers' | 'vote at a server' | 'sessions') {
     const world = new World(seed, seed % 2 === 1)
     this.world = world
     this.#voters = world.random('shape').pick([1, 3, 3] as const)
     this.#network = new Network(world, 1, world.random('shape').pick([1, 5, 20]))
-    this.#path = hasServer ? this.#startServer() : null
+    this.#hasSessions = kind === 'sessions'
+    this.#path = kind === 'vote at a server' ? this.#startServer() : null
     this.#dial()
   }
 
@@ -128,10 +133,12 @@ export class Scene {
     return tab
   }
 
-  open(tab: Tab): void {
-    if (tab.worker !== null) return
-    tab.worker = new TabWorker(this, tab, `${tab.name}.${++this.#ids}`)
+  /** Starts the tab's worker unless it has one. `page` replaces it when its replica has ended. */
+  open(tab: Tab, page: WorkerListener | null = null): TabWorker {
+    if (tab.worker !== null) return tab.worker
+    tab.worker = new TabWorker(this, tab, `${tab.name}.${++this.#ids}`, page)
     if (tab.isStopped) tab.worker.stop()
+    return tab.worker
   }
 
   close(tab: Tab): void {
@@ -176,6 +183,14 @@ export class Scene {
     tab.worker?.wake()
   }
 
+  /** True if the user must close this stopped tab: it has a log that it does not offer, or opens one. */
+  makesOthersWait({ worker, device, isOlder }: Tab): boolean {
+    const held = worker === null ? [] : device.locks.heldBy(worker)
+    const logs = held.flatMap((name) => claimedBy(name) ?? [])
+    const offers = (log: (typeof logs)[number]): boolean => held.some((name) => name.startsWith(offerPrefix(log)))
+    return isOlder || held.includes(bootstrapLock('takeover')) || !logs.every(offers)
+  }
+
   /** Returns the tag of a new `sync`. */
   nextSync(): number {
     return this.#asked.push(this.#applied) - 1
@@ -204,7 +219,7 @@ export class Scene {
       diskFaults: { latency: this.world.random('disks').pick([1, 3, 15]), stall: 0, failure: 0 },
       browser: tab.device.browser,
       onWrite: () => this.stepTaken(tab, 'write'),
-      makeServer: () => this.#syncingServer(worker.id),
+      makeServer: () => (this.#hasSessions ? new Server() : this.#syncingServer(worker.id)),
       onBroken: (cause) => this.breaks(cause),
       listener: {
         changed: (state) => {
@@ -217,7 +232,8 @@ export class Scene {
         ended: () => {
           this.say(`${worker.id} has ended: ${node.ended}`)
           if (node.ended?.startsWith('StorageFailed')) this.count('fenced')
-          this.restart(worker)
+          if (worker.page === null) this.restart(worker)
+          else worker.page.ended()
         },
       },
     })
@@ -233,9 +249,9 @@ export class Scene {
   }
 
   /** Returns the server of an adopted replica, whose deliveries are checked like the others'. */
-  checkedServer(disk: DiskState, peer: () => Readonly<Peer>): NumberServer {
+  checkedServer(disk: DiskState, peer: () => Readonly<Peer>): ReplicaServer {
     const checkers = this.#checkers
-    const server = new NumberServer()
+    const server: ReplicaServer = this.#hasSessions ? new Server() : new NumberServer()
     const { committed } = recover(disk)
     let position = 0
     const check = (zxid: Zxid, bytes: Uint8Array): void => {
@@ -244,7 +260,7 @@ export class Scene {
           ? checkers.replayed(disk, position, zxid, bytes)
           : checkers.delivered(peer(), position, zxid, bytes)
     }
-    const { apply, applyConfig, restore } = NumberServer.prototype
+    const { apply, applyConfig, restore } = server
     return Object.assign(server, {
       apply: (zxid: Zxid, txn: Uint8Array) => {
         check(zxid, txn)
@@ -252,7 +268,7 @@ export class Scene {
       },
       applyConfig: (zxid: Zxid, text = '') => {
         check(zxid, new TextEncoder().encode(text))
-        return applyConfig.call(server, zxid)
+        return applyConfig.call(server, zxid, text)
       },
       restore: (zxid: Zxid, chunks: readonly Uint8Array[]) => {
         position = checkers.positionAfter(zxid)

@@ -83,4 +83,29 @@ export const TAKEOVER_MUTANTS: readonly Mutant[] = [
     'an evicted owner is later granted the life lock for which it has waited',
     edit('storage/revocable', '[...held, ...pending]', 'held'),
   ),
+  mutant(
+    'stopped-session-outlasts-leaders',
+    "only the leader ends a stopped page's session, and each new leader grants it a full timeout",
+    edit('lifecycle/stops', 'return now >= timesOutAt &&', 'return false &&'),
+  ),
+  mutant(
+    'shown-page-has-a-live-signal',
+    "a woken page aborts its holds only after the application's listeners have run",
+    edit('tab/reopening-tab', '() => this.#lookForStop(null),', '() => document.hidden && this.#lookForStop(null),'),
+  ),
+  mutant(
+    'only-page-loses-its-holds',
+    'a long stop aborts the holds of a page beside which no other has run',
+    edit('lifecycle/absence', "hasTimedOut && !hasStoodStill ? 'abortHolds'", "hasTimedOut ? 'abortHolds'"),
+  ),
+  mutant(
+    'blocked-page-counts-as-stopped',
+    "a tab ends a hidden page's session although that page's worker answers the probe",
+    edit('lifecycle/stops', 'isSilent && isServing &&', 'isServing &&'),
+  ),
+  mutant(
+    'woken-page-calls-in-its-old-session',
+    "a woken page's recipes do not wait until it knows its session",
+    edit('recipes/after-stop', 'calls === undefined || calls.isClear() ? null : calls', 'null'),
+  ),
 ]

@@ -1,8 +1,9 @@
 import { swallow } from '../../../src/base/debug.ts'
 import { KeeperError } from '../../../src/base/errors.ts'
-import type { ReplicaId } from '../../../src/base/ids.ts'
+import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { TIMES } from '../../../src/base/limits.ts'
 import type { Zxid } from '../../../src/base/zxid.ts'
+import type { StateChange } from '../../../src/replica/api.ts'
 import { votersOfEntry } from '../../../src/replica/bootstrap.ts'
 import { ownHello } from '../../../src/replica/links/own-hello.ts'
 import { Replica } from '../../../src/replica/replica.ts'
@@ -30,6 +31,15 @@ const configOn = (disk: DiskState): Entry | null =>
 const newestConfig = (disks: readonly DiskState[]): Entry | undefined =>
   disks.flatMap((disk) => configOn(disk) ?? []).sort((a, b) => b.zxid - a.zxid)[0]
 
+/** What the worker of a page with a keeper reports. */
+export interface WorkerListener {
+  started(node: Node): void
+  changed(state: StateChange): void
+  /** Called when the Web Lock of another page's session has become free. */
+  sessionFreed(session: SessionId): void
+  ended(): void
+}
+
 /**
  * One worker of a tab. The locks, the takeover, the adoption and the replicas are the product's.
  * The choice of a log and the probes are modelled.
@@ -45,16 +55,19 @@ export class TabWorker implements Client {
   /** The logs that this worker has opened, by the incarnation with which it did. */
   readonly opened = new Map<DiskState, number>()
   readonly adopted = new Map<Replica, DiskState>()
+  readonly page: WorkerListener | null
+  siblings: SiblingWatcher | null = null
+  readonly locks: LockManager
   readonly #scene: Scene
   readonly #device: Device
-  readonly #locks: LockManager
 
-  constructor(scene: Scene, tab: Tab, id: string) {
+  constructor(scene: Scene, tab: Tab, id: string, page: WorkerListener | null) {
+    this.page = page
     this.#scene = scene
     this.tab = tab
     this.id = id
     this.#device = tab.device
-    this.#locks = tab.device.locks.of(this)
+    this.locks = tab.device.locks.of(this)
     this.#start().catch((cause: unknown) => scene.breaks(cause))
   }
 
@@ -84,7 +97,7 @@ export class TabWorker implements Client {
   }
 
   async #start(): Promise<void> {
-    const turn = await waitForLock(this.#locks, bootstrapLock(NAME), undefined)
+    const turn = await waitForLock(this.locks, bootstrapLock(NAME), undefined)
     const [disk, lock] = await this.#choose()
     const offer = await this.#open(disk, lock, 1)
     turn.release()
@@ -98,7 +111,7 @@ export class TabWorker implements Client {
   async #choose(): Promise<[DiskState, HeldLock]> {
     const free = new Map<DiskState, HeldLock>()
     for (const disk of this.#device.disks) {
-      const lock = await tryIdentity(this.#locks, disk)
+      const lock = await tryIdentity(this.locks, disk)
       if (lock !== null) free.set(disk, lock)
     }
     const newest = newestConfig([...free.keys()])
@@ -111,7 +124,7 @@ export class TabWorker implements Client {
     for (const [, lock] of others) lock.release()
     if (best !== undefined) return best
     const disk = this.#scene.newDisk(this.#device)
-    return [disk, (await tryIdentity(this.#locks, disk)) as HeldLock]
+    return [disk, (await tryIdentity(this.locks, disk)) as HeldLock]
   }
 
   /**
@@ -121,7 +134,7 @@ export class TabWorker implements Client {
     await this.#sleep(this.#scene.world.random('opening').exp(ms))
     moveJournal(disk)
     this.opened.set(disk, ++disk.incarnation)
-    return this.tab.isOlder ? null : offerLog(this.#locks, disk, lock)
+    return this.tab.isOlder ? null : offerLog(this.locks, disk, lock)
   }
 
   /** Tells a replica of its eviction, but often seconds late. */
@@ -139,15 +152,19 @@ export class TabWorker implements Client {
     }
     const node = scene.startNode(this, disk, offer?.isOwner, (state) => {
       adoption.changed(state)
+      this.page?.changed(state)
       if (!state.serving) scene.world.after(TIMES.adoptAloneAfter, node, look)
     })
     this.node = node
     const main = node.replica as Replica
     const adoption = this.#adoption(node, main)
     const takeover = offer === null ? null : this.#takeover(node, main)
-    const siblings = new SiblingWatcher(this.#locks, ENSEMBLE, disk.replica, {
-      died: (holder) => holder.kind === 'replica' && main.peerGone(holder.replica, 'died'),
+    const siblings = new SiblingWatcher(this.locks, ENSEMBLE, disk.replica, {
+      died: (holder) =>
+        holder.kind === 'replica' ? main.peerGone(holder.replica, 'died') : this.page?.sessionFreed(holder.session),
     })
+    this.siblings = siblings
+    this.page?.started(node)
     void siblings.look()
     node.platform().every(LOOK_MS, () => {
       void siblings.look()
@@ -160,7 +177,7 @@ export class TabWorker implements Client {
     return new Takeover({
       peer: main.peer,
       now: node.platform().now,
-      offeredLogs: () => offeredLogs(this.#locks, node.options.disk),
+      offeredLogs: () => offeredLogs(this.locks, node.options.disk),
       isSilent: async ({ offer }) => {
         const owner = (): TabWorker | undefined =>
           scene.workers.find((one) => one.tab.device === this.#device && this.#device.locks.heldBy(one).includes(offer))
@@ -169,7 +186,7 @@ export class TabWorker implements Client {
         return isMissed || owner()?.frozen === true
       },
       isBlocked: async () => false,
-      evict: (logs) => evictOwners(this.#locks, NAME, logs),
+      evict: (logs) => evictOwners(this.locks, NAME, logs),
       restart: () => {
         scene.count('evicted')
         void main.abandon()
@@ -186,16 +203,16 @@ export class TabWorker implements Client {
     return new Adoption({
       hello: ownHello(disk, browser),
       main,
-      locks: this.#locks,
+      locks: this.locks,
       now: platform.now,
-      acquireRight: () => tryLock(this.#locks, adoptionLock(ENSEMBLE)),
+      acquireRight: () => tryLock(this.locks, adoptionLock(ENSEMBLE)),
       claim: (id) => this.#claim(node, id),
       storedReplicas: async () => disks.map(({ replica }) => replica),
       newerVoters: async (after) => {
         const newest = newestConfig(disks.filter(isFree))
         return newest !== undefined && newest.zxid > after ? votersOfEntry(newest) : []
       },
-      isAlone: () => isOnlyReplica(this.#locks, NAME, disk),
+      isAlone: () => isOnlyReplica(this.locks, NAME, disk),
       make: ({ log, recovered }, listener) => {
         const source = disks.find(({ replica: id }) => id === recovered.replica) as DiskState
         const server = this.#scene.checkedServer(source, () => replica.peer)
@@ -222,7 +239,7 @@ export class TabWorker implements Client {
 
   async #claim(node: Node, id: ReplicaId): Promise<AdoptedLog | null> {
     const disk = this.#device.disks.find(({ replica }) => replica === id)
-    const lock = disk && (await tryIdentity(this.#locks, disk))
+    const lock = disk && (await tryIdentity(this.locks, disk))
     if (!disk || !lock) return null
     const offer = await this.#open(disk, lock, 20)
     const release = async (): Promise<void> => {
