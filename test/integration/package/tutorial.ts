@@ -102,7 +102,7 @@ export async function checkTutorial(tarball: string, folder: string): Promise<vo
     write(2)
     await twoDevices(browser, await type(/Local: +(https\S+)/))
 
-    await type(/^finished/m)
+    expect(await type(/([\s\S]*)^finished/m)).not.toContain('chunks are larger')
     const site = await serveFolder(join(project, 'dist'))
     await twoDevices(browser, site.url).finally(() => site.close())
 
