@@ -1,9 +1,14 @@
-import { setText } from './dom.ts'
-import type { Status } from './gossip.ts'
+import { h, setText } from './dom.ts'
+import { newestOf } from './log-layout.ts'
+import { LogStrip } from './log-strip.ts'
 import { letter } from './names.ts'
-import type { MemberHere } from './roster.ts'
+import { type Candidate, reasonForWin } from './reasons.ts'
+import type { Roster } from './roster.ts'
+import type { Status } from './status.ts'
 
 const STEPS = ['election', 'epoch', 'catch-up'] as const
+/** The number of entries that are drawn of each candidate's log. */
+const BALLOT_COLUMNS = 4
 
 type Step = (typeof STEPS)[number]
 
@@ -11,7 +16,8 @@ interface Kill {
   /** The leader's last report. */
   readonly last: Status
   readonly survivors: readonly number[]
-  readonly waitsFor: 'leader' | 'return'
+  /** The next leader's first report; null until there is one. */
+  readonly next: Status | null
 }
 
 /**
@@ -22,37 +28,50 @@ export class Failover {
   readonly #items: readonly HTMLElement[]
   /** What each step says before it happens. */
   readonly #previews: readonly string[]
+  readonly #candidates: HTMLElement
+  readonly #roster: Roster
+  /** The surviving voters that have reported how they entered the election, by their replicas. */
+  readonly #ballots = new Map<number, Candidate>()
   #kill: Kill | null = null
 
-  constructor(list: HTMLElement) {
+  constructor(list: HTMLElement, candidates: HTMLElement, roster: Roster) {
     this.#items = [...list.querySelectorAll('li')]
-    this.#previews = this.#items.map((item) => item.lastElementChild?.textContent ?? '')
+    this.#previews = this.#items.map((item) => item.querySelector('span')?.textContent ?? '')
+    this.#candidates = candidates
+    this.#roster = roster
   }
 
-  /** `members` still includes the killed one. */
-  killed(replica: number, members: readonly MemberHere[]): void {
+  /** Call it while the roster still has the killed member. */
+  killed(replica: number): void {
+    const { members } = this.#roster
     const last = members.find((member) => member.replica === replica)?.status
     if (last?.role !== 'leading') return
-    const others = members.filter((member) => member.replica !== replica)
-    this.#kill = { last, survivors: others.map((member) => member.replica), waitsFor: 'leader' }
+    const survivors = members.map((member) => member.replica).filter((other) => other !== replica)
+    this.#kill = { last, survivors, next: null }
     for (const step of STEPS) this.#show(step, 'waiting')
     this.#show('election', 'running')
+    this.#candidates.replaceChildren()
+    this.#ballots.clear()
   }
 
-  draw(members: readonly MemberHere[]): void {
+  draw(): void {
     if (this.#kill === null) return
-    const { last, survivors, waitsFor } = this.#kill
-    const synced = members
+    const { last, survivors } = this.#kill
+    const synced = this.#roster.members
       .flatMap(({ status }) => status ?? [])
       .filter(({ epoch, leader }) => epoch > last.epoch && leader !== null)
     const killed = letter(last.name)
-    if (waitsFor === 'leader') {
-      const leader = synced.find(({ role }) => role === 'leading')
-      if (leader === undefined) return
-      this.#show('election', 'done', `${letter(leader.name)} was elected in place of ${killed}.`)
-      this.#show('epoch', 'done', `Epoch ${leader.epoch} began. Entries now count from ${leader.epoch}:1.`)
+    const next = this.#kill.next ?? synced.find(({ role }) => role === 'leading')
+    if (next === undefined) return
+    const known = this.#ballots.size
+    for (const { replica, ballot } of synced)
+      if (ballot?.epoch === last.epoch && last.voters.includes(replica))
+        this.#ballots.set(replica, { ...ballot, replica })
+    if (this.#kill.next === null || this.#ballots.size > known) this.#showElection(next, last)
+    if (this.#kill.next === null) {
+      this.#show('epoch', 'done', `Epoch ${next.epoch} began. Entries now count from ${next.epoch}:1.`)
       this.#show('catch-up', 'running', `${killed} is away, and was last seen at ${last.stored}.`)
-      this.#kill = { ...this.#kill, waitsFor: 'return' }
+      this.#kill = { ...this.#kill, next }
     }
     const back = synced.find(({ replica, home }) => home === last.home && !survivors.includes(replica))
     if (back === undefined) return
@@ -64,10 +83,28 @@ export class Failover {
     this.#kill = null
   }
 
+  #showElection(leader: Status, killed: Status): void {
+    const letterOf = (replica: number): string => this.#roster.letterOf(replica)
+    const ballots = [...this.#ballots.values()].sort((a, b) => letterOf(a.replica).localeCompare(letterOf(b.replica)))
+    const who = letter(leader.name)
+    const reason =
+      killed.voters.length === 1
+        ? `${letter(killed.name)} had the only vote, which its browser had to recover first.`
+        : reasonForWin(leader.replica, ballots, letterOf)
+    const words = `${who} was elected in place of ${letter(killed.name)}.`
+    this.#show('election', 'done', `${words} ${reason || 'A majority voted for it.'}`)
+    this.#candidates.replaceChildren()
+    for (const ballot of ballots) {
+      const strip = new LogStrip(this.#roster)
+      strip.draw(ballot, newestOf(ballots), BALLOT_COLUMNS)
+      this.#candidates.append(h('b', {}, letterOf(ballot.replica)), strip.element)
+    }
+  }
+
   #show(step: Step, state: 'waiting' | 'running' | 'done', words?: string): void {
     const index = STEPS.indexOf(step)
     const item = this.#items[index] as HTMLElement
     item.dataset['state'] = state
-    setText(item.lastElementChild as Element, words ?? this.#previews[index] ?? '')
+    setText(item.querySelector('span') as Element, words ?? this.#previews[index] ?? '')
   }
 }

@@ -25,9 +25,9 @@ export class Frames {
     this.#home.append(frame)
   }
 
-  /** The replicas of the frames that have joined. */
-  get replicas(): readonly number[] {
-    return [...this.#frames.values()].filter((replica) => replica !== null)
+  /** The number of frames, including those that have not joined yet. */
+  get count(): number {
+    return this.#frames.size
   }
 
   has(replica: number): boolean {

@@ -1,29 +1,15 @@
-import type { Inspection } from '../src/index.ts'
-
-export type Home = 'page' | 'frame'
-
-/** What a member says about itself. */
-export interface Status {
-  /** The index of its letter: 0 is A. */
-  readonly name: number
-  readonly home: Home
-  readonly ensemble: string
-  readonly replica: number
-  readonly role: Inspection['role']
-  readonly leader: number | null
-  readonly epoch: number
-  /** The zxids of the last log entry that is on its disk, and of the last committed one. */
-  readonly stored: string
-  readonly committed: string
-  readonly voters: readonly number[]
-  readonly links: readonly number[]
-}
+import type { Run } from './run.ts'
+import type { Status } from './status.ts'
+import type { DoneTile } from './tiles.ts'
 
 export type Gossip =
   | { readonly kind: 'status'; readonly status: Status }
   | { readonly kind: 'began'; readonly run: string; readonly tile: number; readonly name: number }
   | { readonly kind: 'kill'; readonly replica: number }
   | { readonly kind: 'killed'; readonly replica: number }
+  /** A page's replica is down. The other members then pass it each `tile` of the current picture. */
+  | { readonly kind: 'away'; readonly replica: number }
+  | { readonly kind: 'tile'; readonly run: Run; readonly result: DoneTile }
   | { readonly kind: 'restarting' | 'restarted' }
 
 /**
@@ -43,8 +29,9 @@ export class GossipChannel {
     this.#hear(message)
   }
 
-  listen(listener: (message: Gossip) => void): void {
+  listen(listener: (message: Gossip) => void, until?: AbortSignal): void {
     this.#listeners.add(listener)
+    until?.addEventListener('abort', () => this.#listeners.delete(listener))
   }
 
   #hear(message: Gossip): void {

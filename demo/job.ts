@@ -1,11 +1,11 @@
-import type { DoneBy, JobResult } from '../src/index.ts'
+import type { DoneBy } from '../src/index.ts'
 import type { Canvas } from './canvas.ts'
 import { byId, setText } from './dom.ts'
 import type { Gossip } from './gossip.ts'
 import { TILES } from './mandelbrot.ts'
 import { hexOf, letter } from './names.ts'
 import type { Run, RunListener } from './run.ts'
-import type { Tile } from './tiles.ts'
+import type { DoneTile } from './tiles.ts'
 
 export interface JobEnd {
   readonly run: Run
@@ -104,7 +104,7 @@ export class JobPanel implements RunListener {
     this.#listener.changed()
   }
 
-  done(run: Run, { index, value: { bytes, name }, by }: JobResult<Tile>): void {
+  done(run: Run, { index, value: { bytes, name }, by }: DoneTile): void {
     if (run.id !== this.#run?.id || this.#done.has(index)) return
     this.#done.set(index, { name, by })
     this.#computing.delete(index)
@@ -120,6 +120,7 @@ export class JobPanel implements RunListener {
   }
 
   heard(message: Gossip): void {
+    if (message.kind === 'tile') this.done(message.run, message.result)
     if (message.kind !== 'began') return
     const { run, tile, name } = message
     const shown = run === this.#run?.id

@@ -1,13 +1,13 @@
 import { KeeperError, type Labels } from '../src/index.ts'
 import { Canvas } from './canvas.ts'
 import { DevicesPanel } from './devices.ts'
-import { byId, h, onPress, saying } from './dom.ts'
+import { byId, h, onPress, saying, setText } from './dom.ts'
 import { Failover } from './failover.ts'
 import { showFailure } from './failure.ts'
 import { Frames } from './frames.ts'
-import { GossipChannel, type Status } from './gossip.ts'
+import { GossipChannel } from './gossip.ts'
+import type { Status } from './status.ts'
 import './handle.ts'
-import { Handover } from './handover.ts'
 import { InsidePanel } from './inside.ts'
 import { InvitePanel } from './invite.ts'
 import { JobPanel } from './job.ts'
@@ -17,7 +17,7 @@ import { letter } from './names.ts'
 import { Narrator } from './narrator.ts'
 import { invited, pageAddress, signalServer } from './open-keeper.ts'
 import { Outcome } from './outcome.ts'
-import { OwnMember } from './own-member.ts'
+import { type MemberSession, OwnMember } from './own-member.ts'
 import { acceptPhotos, readPhoto } from './photo.ts'
 import { race } from './race.ts'
 import { Restart, takeRestartReason } from './restart.ts'
@@ -28,20 +28,23 @@ import { Story } from './story.ts'
 import { serveGuests } from './work.ts'
 
 /**
- * If "Kill the leader" has to start a picture first, the leader is killed after this number of
- * tiles, so that visitors see the work run first.
+ * If a kill has to start a picture first, the member is killed after this number of tiles, so that
+ * visitors see the work run first.
  */
 const TILES_BEFORE_A_KILL = 8
 /** Errors that a visitor can only wait out. */
 const BETWEEN_SESSIONS: readonly string[] = ['ConnectionLoss', 'SessionExpired', 'Closed']
 /** Milliseconds after which a killed member in a frame is replaced by a new one. */
 const REPLACED_AFTER = 2500
-/** Milliseconds for which "Kill the leader" waits until there is one. */
-const LEADER_WITHIN = 15_000
-/** Milliseconds for which the first picture waits for the members in frames. */
-const FRAMES_WITHIN = 30_000
+/** Milliseconds for which a kill waits for a leader, and for the voters that will survive it. */
+const READY_WITHIN = 15_000
 
-const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 50))
+/** Resolves once `isReady` returns true, or after READY_WITHIN. */
+async function waitUntil(isReady: () => boolean): Promise<void> {
+  const deadline = performance.now() + READY_WITHIN
+  while (!isReady() && performance.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 50))
+}
+
 const chosenSamples = (): number => Number(byId('samples', HTMLSelectElement).value)
 
 /**
@@ -55,13 +58,16 @@ export function runPage(): void {
   const gossip = new GossipChannel()
   const frames = new Frames(byId('frames', HTMLElement))
   const narrator = new Narrator(byId('now', HTMLElement), byId('log', HTMLElement))
-  const roster = new Roster(gossip, (change) => {
-    story.roster(change, !settled)
-    settled = true
-    for (const { name } of change.went) job.gone(name)
-    const own = ownMember.session?.browser
-    if (own !== undefined && change.came.some(({ browser }) => browser !== own)) invitation.close()
-    draw()
+  const roster = new Roster(gossip, {
+    changed(change) {
+      story.roster(change, !settled)
+      settled = true
+      for (const { name } of change.went) job.gone(name)
+      const own = ownMember.session?.browser
+      if (own !== undefined && change.came.some(({ browser }) => browser !== own)) invitation.close()
+      draw()
+    },
+    updated: draw,
   })
   const story = new Story(narrator, new Outcome(byId('outcome', HTMLElement)), roster)
   const canvas = new Canvas(byId('picture', HTMLCanvasElement))
@@ -75,31 +81,33 @@ export function runPage(): void {
   })
   const devices = new DevicesPanel(byId('devices', HTMLElement), roster)
   const ring = new Ring(byId('ring', SVGSVGElement), byId('ring-hint', HTMLElement), roster)
-  const members = new MembersPanel(byId('members', HTMLElement), roster, kill)
+  const members = new MembersPanel(byId('members', HTMLElement), roster, (replica) => {
+    killAtWork(() => replica).catch(failed)
+  })
   const inside = new InsidePanel(byId('inside', HTMLDetailsElement), byId('inspector', HTMLElement), roster)
   const invitation = new InvitePanel()
   const tinted = byId('tinted', HTMLInputElement)
-  /** The ensemble as this page's replica has reported it last; null while there is no session. */
+  /** The ensemble as this page's replica has reported it last; null while that replica is down. */
   let view: Status | null = null
   /** Does this page know the members that were there before it? Only later ones are announced. */
   let settled = false
   /** Has this page had a session? */
   let begun = false
-  /** "Kill the leader" waits for a leader. */
+  /** A kill waits for its moment. */
   let isKilling = false
   let isRacing = false
-  /** The page causes no election before the visitor has killed a member. */
-  let hasKilled = false
-  /** Has this page started a picture? */
-  let hasStarted = false
-  const handover = new Handover()
-  const failover = new Failover(byId('failover', HTMLElement))
+  /** This page has lost its replica. `ownMember` learns of a kill only a moment later. */
+  let isDown = false
+  /** The number of hidden tabs that are about to be added. */
+  let framesDue = embedded
+  const failover = new Failover(byId('failover', HTMLElement), byId('candidates', HTMLElement), roster)
   const restart = new Restart(gossip)
 
   const ownMember = new OwnMember('page', gossip, {
     opened(session) {
       pill('connected', 'connected')
       restart.cancel()
+      isDown = false
       const reason = takeRestartReason()
       if (reason !== null) byId('restarted', HTMLElement).textContent = reason
       inside.attach(session)
@@ -111,17 +119,14 @@ export function runPage(): void {
         draw()
       })
       Promise.all([...follow, guests, signalServer === null ? null : serveGuests(session.keeper)]).catch(failed)
-      if (!begun) begin().catch(failed)
+      if (!begun) begin(session).catch(failed)
       begun = true
     },
     inspected(status) {
       view = status
-      draw()
-      const here = roster.members.map(({ replica }) => replica)
-      if (hasKilled && ownMember.session !== null && handover.isDue(status, frames.replicas, here))
-        handover.ask(ownMember.session, status.epoch).catch(failed)
     },
     state(change) {
+      if (isDown) return
       if (change.state === 'connected' || change.state === 'suspended') pill(change.state, change.state)
       story.state(change)
     },
@@ -134,8 +139,7 @@ export function runPage(): void {
       } else if (code === 'EnsembleMismatch' || code === 'StorageFailed') story.say(message)
     },
     lost(retryIn) {
-      view = null
-      pill('lost', 'joining again')
+      wentDown()
       story.rejoining(retryIn)
       draw()
     },
@@ -146,16 +150,27 @@ export function runPage(): void {
     },
   })
 
-  /** Adds the frames, and starts the first picture when they can paint it too. */
-  async function begin(): Promise<void> {
-    for (let i = 0; i < embedded; i++) frames.add()
-    if (options.get('auto') === '0') return
-    const haveJoined = (): boolean => frames.replicas.filter((replica) => roster.has(replica)).length >= embedded
-    const until = performance.now() + FRAMES_WITHIN
-    while (ownMember.session === null || (!haveJoined() && performance.now() < until)) await pause()
-    if (hasStarted) return
-    tint(true)
-    await ensureRun(ownMember.session, { samples: chosenSamples(), photo: null })
+  /** Starts the first picture. The frames load after its first tile, which they would delay. */
+  async function begin(session: MemberSession): Promise<void> {
+    try {
+      if (options.get('auto') !== '0')
+        await job.reach(await ensureRun(session, { samples: chosenSamples(), photo: null }), 1)
+    } finally {
+      for (let i = 0; i < embedded; i++) addDueFrame()
+    }
+  }
+
+  function addDueFrame(): void {
+    framesDue--
+    frames.add()
+  }
+
+  /** Asks the other members of this browser to relay the tiles. */
+  function wentDown(): void {
+    if (view !== null) gossip.say({ kind: 'away', replica: view.replica })
+    view = null
+    isDown = true
+    pill('lost', 'rejoining')
   }
 
   function waitingFor(): string {
@@ -164,13 +179,14 @@ export function runPage(): void {
   }
 
   function draw(): void {
-    const { session } = ownMember
-    const seen = session === null ? roster.latest : view
+    const session = isDown ? null : ownMember.session
+    const seen = view ?? roster.latest
     if (seen !== null) story.seen(seen)
     ring.draw(seen, session?.replica ?? null)
     members.draw(session, job.tiles)
-    failover.draw(roster.members)
+    failover.draw()
     leaderButton.disabled = roster.members.length < 2 || isKilling
+    setText(leaderButton, isKilling && awaitsVoters() ? 'Waiting for three voters…' : 'Kill the leader')
     byId('dare', HTMLElement).style.visibility = roster.members.length < 2 ? 'hidden' : ''
     devices.draw(job.finished)
     raceButton.disabled = session === null || isRacing || (roster.members.length < 2 && devices.count < 2)
@@ -195,36 +211,47 @@ export function runPage(): void {
     })
   }
 
-  async function killLeader(): Promise<void> {
-    if (job.run === null || job.complete) {
-      await job.reach(await start(), TILES_BEFORE_A_KILL)
-    }
+  /** Kills the member that `choose` names, at a moment when the others have tiles to paint. */
+  async function killAtWork(choose: () => number | null): Promise<void> {
+    if (isKilling) return
     isKilling = true
     draw()
     try {
-      kill(await nextLeader())
+      await waitUntil(() => leader() !== null && !awaitsVoters())
+      if (job.run === null || job.complete) await job.reach(await start(), TILES_BEFORE_A_KILL)
+      await waitUntil(() => choose() !== null)
+      const replica = choose()
+      if (replica === null) throw new Error('No member leads just now, so there is none to kill.')
+      kill(replica)
     } finally {
       isKilling = false
       draw()
     }
   }
 
-  /** The member that leads. During an election or a handover this waits for the next one. */
-  async function nextLeader(): Promise<number> {
-    for (const until = performance.now() + LEADER_WITHIN; performance.now() < until; ) {
-      const leader = (view ?? roster.latest)?.leader
-      if (leader != null && roster.has(leader)) return leader
-      await pause()
-    }
-    throw new Error('No member leads just now, so there is none to kill.')
+  /** Returns the member that leads, or null during an election. */
+  function leader(): number | null {
+    const replica = (view ?? roster.latest)?.leader ?? null
+    return replica !== null && roster.has(replica) ? replica : null
+  }
+
+  /**
+   * True if three tabs will vote in a moment, but do not yet. A kill could now leave the survivors
+   * without a quorum. Of two browsers only one votes, so there is nothing to wait for.
+   */
+  function awaitsVoters(): boolean {
+    if (view === null) return true
+    const { members } = roster
+    if (new Set(members.map(({ browser }) => browser)).size > 1) return false
+    const tabs = Math.max(members.length, 1 + frames.count + framesDue)
+    return tabs >= 3 && view.voters.filter((voter) => roster.has(voter)).length < 3
   }
 
   function wasKilled(replica: number): void {
-    hasKilled = true
     const name = roster.nameOf(replica)
     story.killed(replica, name === null ? 0 : job.inHand(name), job.complete)
     if (name !== null) job.gone(name)
-    failover.killed(replica, roster.members)
+    failover.killed(replica)
     roster.drop(replica)
     draw()
   }
@@ -233,7 +260,6 @@ export function runPage(): void {
   async function start(photo: Blob | null = null, requires: Labels = {}, samples = chosenSamples()): Promise<string> {
     const { session } = ownMember
     if (session === null) throw new Error('Wait until this page has joined the others.')
-    hasStarted = true
     tint(true)
     return startRun(session, { samples, photo }, requires)
   }
@@ -265,7 +291,6 @@ export function runPage(): void {
 
   gossip.listen((message) => {
     job.heard(message)
-    if (message.kind === 'status') draw()
     if (message.kind === 'killed') wasKilled(message.replica)
     if (message.kind !== 'kill') return
     const own = ownMember.session?.replica === message.replica
@@ -273,11 +298,16 @@ export function runPage(): void {
     // Announced by gossip, because a page that kills its own replica does not learn of it from the
     // ensemble.
     gossip.say({ kind: 'killed', replica: message.replica })
-    if (own) return ownMember.kill()
+    if (own) {
+      ownMember.kill()
+      wentDown()
+      return draw()
+    }
     frames.kill(message.replica)
     // Replaces the killed member, so that the next leader can be killed too: of two tabs, one alone
     // would be no majority.
-    setTimeout(() => frames.add(), REPLACED_AFTER)
+    framesDue++
+    setTimeout(addDueFrame, REPLACED_AFTER)
   })
 
   const press = (id: string, act: () => Promise<void> | void): HTMLButtonElement => {
@@ -286,7 +316,7 @@ export function runPage(): void {
     return button
   }
   const runButton = press('run', async () => void (await start()))
-  const leaderButton = press('kill-leader', killLeader)
+  const leaderButton = press('kill-leader', () => killAtWork(leader))
   const raceButton = press('measure', measure)
   const invite = (role: 'member' | 'guest') => () =>
     ownMember.session === null ? undefined : invitation.open(ownMember.session, role)

@@ -1,10 +1,16 @@
 import { h, plural, setText } from './dom.ts'
-import type { Status } from './gossip.ts'
-import { TILES } from './mandelbrot.ts'
+import { newestOf } from './log-layout.ts'
+import { LogStrip } from './log-strip.ts'
 import { colourOf, GUEST, letter } from './names.ts'
+import { type Company, reasonForRole } from './reasons.ts'
 import type { MemberHere, Roster } from './roster.ts'
+import type { Status } from './status.ts'
 
 const LOG_FIELDS = ['epoch', 'stored', 'committed'] as const
+/** The width that a log's entry needs, in CSS pixels. */
+const ENTRY_WIDTH = 46
+/** Milliseconds for which a member's row says that it has caught up. */
+const CAUGHT_UP_FOR = 2500
 
 const ROLES: Readonly<Record<Status['role'], string>> = {
   starting: 'Starting',
@@ -22,6 +28,13 @@ interface Row {
   readonly log: Readonly<Record<(typeof LOG_FIELDS)[number], HTMLElement>>
   readonly count: HTMLElement
   readonly kill: HTMLButtonElement
+  readonly reason: HTMLElement
+  readonly strip: LogStrip
+  /** The member's last report. A member that is gone keeps it, so visitors see it fall behind. */
+  status: Status | null
+  isGone: boolean
+  /** What the member has fetched after its return, and until when the row says so. */
+  caughtUp: { readonly words: string; readonly until: number } | null
 }
 
 /** This page's own place in the ensemble. */
@@ -30,18 +43,24 @@ export interface Own {
   readonly browser: string
 }
 
-/** The members as a list: each one's replica, its part in the picture, and a button to kill it. */
+/** The members as a list: each one's role and log, its part in the picture, and a button to kill it. */
 export class MembersPanel {
   readonly #list: HTMLElement
   readonly #roster: Roster
   readonly #kill: (replica: number) => void
   /** By the index of the member's letter. */
   readonly #rows = new Map<number, Row>()
+  /** The number of entries that fit into a row. */
+  #columns = 6
 
   constructor(list: HTMLElement, roster: Roster, kill: (replica: number) => void) {
     this.#list = list
     this.#roster = roster
     this.#kill = kill
+    new ResizeObserver(() => {
+      // The member's letter takes about one column.
+      this.#columns = Math.max(4, Math.floor(list.clientWidth / ENTRY_WIDTH) - 1)
+    }).observe(list)
   }
 
   /**
@@ -50,7 +69,14 @@ export class MembersPanel {
    */
   draw(own: Own | null, tiles: ReadonlyMap<number, number>): void {
     const members = new Map(this.#roster.members.map((member) => [member.name, member]))
-    const names = [...new Set([...members.keys(), ...tiles.keys()])]
+    const newest = newestOf([...members.values()].flatMap(({ status }) => status ?? []))
+    const company: Company = {
+      members: members.size,
+      browsers: new Set([...members.values()].map(({ browser }) => browser)).size,
+      letterOf: (replica) => this.#roster.letterOf(replica),
+    }
+    const killed = this.#roster.dropped.flatMap((replica) => this.#roster.nameOf(replica) ?? [])
+    const names = [...new Set([...members.keys(), ...killed, ...tiles.keys()])]
       .filter((name) => name !== GUEST)
       .sort((a, b) => a - b)
     for (const [name, { item }] of [...this.#rows]) {
@@ -62,17 +88,37 @@ export class MembersPanel {
       const row = this.#rows.get(name) ?? this.#make(name)
       const member = members.get(name)
       const count = tiles.get(name) ?? 0
-      row.item.classList.toggle('gone', member === undefined)
-      row.item.style.setProperty('--part', `${(count / TILES) * 100}%`)
-      setText(row.role, member === undefined ? 'Gone' : member.status === null ? 'Member' : ROLES[member.status.role])
+      this.#follow(row, member)
+      const { status, isGone, caughtUp } = row
+      // A member that has crashed stays listed until its session expires.
+      const isSilent = status?.role === 'leading' && status.epoch < (this.#roster.latest?.epoch ?? 0)
+      const reason = status === null ? '' : (caughtUp?.words ?? reasonForRole(status, company))
+      row.item.classList.toggle('gone', isGone)
+      row.item.classList.toggle('caught-up', caughtUp !== null)
+      setText(row.role, isGone ? 'Gone' : isSilent ? 'Silent' : status === null ? 'Member' : ROLES[status.role])
+      setText(row.reason, status !== null && (isGone || isSilent) ? `Last seen at ${status.stored}` : reason)
       setText(row.where, member === undefined ? '' : placeOf(member, own))
       setText(row.count, plural(count, 'tile'))
-      // A member that is gone keeps its last numbers, so visitors see it fall behind.
-      if (member?.status) for (const field of LOG_FIELDS) setText(row.log[field], String(member.status[field]))
+      if (status !== null) {
+        for (const field of LOG_FIELDS) setText(row.log[field], String(status[field]))
+        row.strip.draw(status, newest, this.#columns)
+      }
       row.kill.hidden = member === undefined
       if (this.#list.children[i] !== row.item) this.#list.insertBefore(row.item, this.#list.children[i] ?? null)
     })
     this.#list.dataset['empty'] = String(names.length === 0)
+  }
+
+  /** Takes the member's report. A member counts as gone until it has reported again. */
+  #follow(row: Row, member: MemberHere | undefined): void {
+    const status = member?.status ?? null
+    if (row.isGone && row.status !== null && status !== null) {
+      const words = `Caught up from ${row.status.stored} to ${status.stored}`
+      row.caughtUp = { words, until: performance.now() + CAUGHT_UP_FOR }
+    }
+    if (member === undefined || performance.now() > (row.caughtUp?.until ?? 0)) row.caughtUp = null
+    row.isGone = member === undefined || (row.isGone && status === null)
+    row.status = status ?? row.status
   }
 
   #make(name: number): Row {
@@ -88,11 +134,13 @@ export class MembersPanel {
       if (member !== undefined) this.#kill(member.replica)
     })
     const chip = h('b', { class: 'chip' }, who)
-    const meter = h('span', { class: 'meter' })
+    const reason = h('span', { class: 'reason' })
+    const strip = new LogStrip(this.#roster)
     const title = h('span', {}, role, ' ', where)
     const position = h('span', { class: 'position' }, ...fields)
-    const item = h('li', { style: `--tint: ${colourOf(name)}` }, chip, title, count, kill, position, meter)
-    const row = { item, role, where, log, count, kill }
+    const notes = h('div', { class: 'notes' }, reason, position)
+    const item = h('li', { style: `--tint: ${colourOf(name)}` }, chip, title, count, kill, strip.element, notes)
+    const row: Row = { item, role, where, log, count, kill, reason, strip, status: null, isGone: false, caughtUp: null }
     this.#rows.set(name, row)
     return row
   }

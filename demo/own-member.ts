@@ -1,13 +1,14 @@
 import { type Keeper, KeeperError, type KeeperEvents } from '../src/index.ts'
 import { Calculator, DEVICE_THREADS } from './calculator.ts'
-import type { GossipChannel, Home, Status } from './gossip.ts'
+import type { GossipChannel } from './gossip.ts'
 import { claimName } from './names.ts'
 import { invited, isPhone, openKeeper } from './open-keeper.ts'
+import { relayTiles } from './relay.ts'
+import { reportStatus } from './report-status.ts'
+import type { Home, Status } from './status.ts'
 import { help } from './work.ts'
 
 export const GROUP = 'demo'
-/** The channel on which each member shares its status with other browsers. */
-export const STATUSES = 'statuses'
 
 /** What this page has while its session lasts. */
 export interface MemberSession {
@@ -44,13 +45,8 @@ const FINAL: readonly string[] = [
   'UpdateNeeded',
   'WrongSecret',
 ]
-/** Milliseconds between two reports of the member's status. */
-const REPORT_EVERY = 400
 /** Milliseconds after which a page whose session has ended joins again. */
 const REJOIN_AFTER = 2500
-
-/** Converts a zxid from the library's hexadecimal `epoch:counter`. */
-const inDecimal = (zxid: string): string => zxid.replace(/\w+/g, (hex) => String(Number.parseInt(hex, 16)))
 
 /** One member: it joins the ensemble, joins again when its session was lost, and computes tiles. */
 export class OwnMember {
@@ -127,7 +123,8 @@ export class OwnMember {
       // A member is listed only once it can paint.
       const registered = help(keeper, painter).then(() => keeper.membership(GROUP).join(member))
       this.#session = session
-      this.#reportStatus(session)
+      reportStatus(session, this.#home, this.#gossip, (status) => this.#listener.inspected?.(status))
+      relayTiles(session, this.#gossip)
       this.#listener.opened?.(session)
       await registered
       if (keeper.state !== 'lost' && keeper.state !== 'closed') await ended
@@ -136,47 +133,5 @@ export class OwnMember {
       calculator.terminate()
       await keeper.close()
     }
-  }
-
-  #reportStatus(session: MemberSession): void {
-    const { keeper, name, replica, signal } = session
-    const channel = keeper.channel<never, Status>(STATUSES)
-    let shared = ''
-    let asking = false
-    const report = async (): Promise<void> => {
-      if (asking || signal.aborted) return
-      asking = true
-      try {
-        const now = await keeper.inspect()
-        const status: Status = {
-          name,
-          home: this.#home,
-          ensemble: now.ensemble,
-          replica,
-          role: now.role,
-          leader: now.leader,
-          epoch: now.epoch.current,
-          stored: inDecimal(now.zxid.durable),
-          committed: inDecimal(now.zxid.committed),
-          voters: now.voters,
-          links: now.links.filter(({ state }) => state === 'open').map(({ peer }) => peer),
-        }
-        if (signal.aborted) return
-        this.#gossip.say({ kind: 'status', status })
-        this.#listener.inspected?.(status)
-        const text = JSON.stringify(status)
-        if (text !== shared) channel.share(status)
-        shared = text
-      } catch (error) {
-        // A replica that has ended cannot be asked. The end of the session is reported elsewhere.
-        if (!(error instanceof KeeperError)) throw error
-      } finally {
-        asking = false
-      }
-    }
-    const timer = setInterval(() => void report(), REPORT_EVERY)
-    signal.addEventListener('abort', () => clearInterval(timer))
-    keeper.addEventListener('ensemble', () => void report())
-    void report()
   }
 }

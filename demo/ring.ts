@@ -1,8 +1,8 @@
 import { listed, setText, svg } from './dom.ts'
-import type { Status } from './gossip.ts'
 import { colourOf } from './names.ts'
 import { type Box, CENTRE, discOf, labelOf, NODE, placeOf, SIZE, scaleOf } from './ring-layout.ts'
 import type { MemberHere, Roster } from './roster.ts'
+import type { Status } from './status.ts'
 
 const CROWN = 'M-12 5 L-15 -7 L-7 -1 L0 -11 L7 -1 L15 -7 L12 5 Z'
 
@@ -58,11 +58,11 @@ export class Ring {
     }
   }
 
-  /** The places of all members, and of voters that are missing, so that the gap shows. */
+  /** The places of all members, and of those that were killed or are missing voters, so that the gap shows. */
   #spots(now: Status | null, own: number | null): Spot[] {
     const members = this.#roster.members
     const known = new Map(members.map((member) => [member.replica, member]))
-    const all = new Set<number>([...known.keys(), ...(now?.voters ?? [])])
+    const all = new Set<number>([...known.keys(), ...this.#roster.dropped, ...(now?.voters ?? [])])
     if (own !== null) all.add(own)
     const order = [...all].sort((a, b) => (this.#roster.nameOf(a) ?? 1e9) - (this.#roster.nameOf(b) ?? 1e9) || a - b)
     return order.map((replica, i) => ({
@@ -151,7 +151,7 @@ const at = (spots: readonly Spot[], replica: number): { readonly x: number; read
 
 function hintOf(now: Status | null, own: number | null, members: number): string | null {
   if (now === null || members === 0) return 'Starting…'
-  if (own === null) return 'This page joins the others…'
   if (now.leader === null) return 'The others elect a leader…'
+  if (own === null) return 'This page’s member is down and will rejoin.'
   return members === 1 ? 'More tabs join in a moment…' : null
 }

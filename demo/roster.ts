@@ -1,7 +1,13 @@
 import { KeeperError } from '../src/index.ts'
-import type { GossipChannel, Home, Status } from './gossip.ts'
+import type { GossipChannel } from './gossip.ts'
 import { letter } from './names.ts'
-import { GROUP, type MemberSession, STATUSES } from './own-member.ts'
+import { GROUP, type MemberSession } from './own-member.ts'
+import { STATUSES } from './report-status.ts'
+import { Reports } from './reports.ts'
+import type { Home, Status } from './status.ts'
+
+/** Milliseconds for which reports are collected, so that those of one moment are drawn together. */
+const COLLECT_FOR = 40
 
 export interface MemberHere {
   readonly replica: number
@@ -18,6 +24,12 @@ export interface MemberHere {
 export interface RosterChange {
   readonly came: readonly MemberHere[]
   readonly went: readonly MemberHere[]
+}
+
+interface RosterListener {
+  changed(change: RosterChange): void
+  /** `members` and `latest` have newer statuses. */
+  updated(): void
 }
 
 function parseMember(data: Uint8Array | null): MemberHere | null {
@@ -45,36 +57,42 @@ function parseMember(data: Uint8Array | null): MemberHere | null {
 export class Roster {
   readonly #members = new Map<number, MemberHere>()
   readonly #names = new Map<number, number>()
-  readonly #statuses = new Map<number, Status>()
-  readonly #changed: (change: RosterChange) => void
+  readonly #dropped = new Set<number>()
+  readonly #reports = new Reports()
+  /** The index of each epoch's leader's letter. */
+  readonly #leaders = new Map<number, number>()
+  readonly #listener: RosterListener
+  #collecting: ReturnType<typeof setTimeout> | undefined
 
-  constructor(gossip: GossipChannel, changed: (change: RosterChange) => void) {
-    this.#changed = changed
+  constructor(gossip: GossipChannel, listener: RosterListener) {
+    this.#listener = listener
     gossip.listen((message) => {
-      if (message.kind !== 'status') return
-      this.#names.set(message.status.replica, message.status.name)
-      // COMPAT(0.7): Its open tabs do not report the end of their logs.
-      if (message.status.stored !== undefined) this.#statuses.set(message.status.replica, message.status)
+      if (message.kind === 'status') this.#hear(message.status)
     })
   }
 
   /** Sorted by name. */
   get members(): readonly MemberHere[] {
     return [...this.#members.values()]
-      .map((member) => ({ ...member, status: this.#statuses.get(member.replica) ?? null }))
+      .map((member) => ({ ...member, status: this.#reports.of(member.replica) }))
       .sort((a, b) => a.name - b.name)
   }
 
   /** The status that knows the latest leader. */
   get latest(): Status | null {
-    const led = [...this.#statuses.values()].filter(({ leader }) => leader !== null)
-    return led.reduce<Status | null>((best, one) => (best === null || one.epoch > best.epoch ? one : best), null)
+    return this.#reports.latest
   }
 
   /** Removes a member before the ensemble reports its end, or while this page has no connection. */
   drop(replica: number): void {
+    this.#dropped.add(replica)
     this.#members.delete(replica)
-    this.#statuses.delete(replica)
+    this.#reports.delete(replica)
+  }
+
+  /** The members that were dropped since one last came. Their places stay visible. */
+  get dropped(): readonly number[] {
+    return [...this.#dropped]
   }
 
   has(replica: number): boolean {
@@ -94,13 +112,18 @@ export class Roster {
     return name === null ? '?' : letter(name)
   }
 
+  /** The index of the letter of an epoch's leader; null if this page has not seen it lead. */
+  leaderOf(epoch: number): number | null {
+    return this.#leaders.get(epoch) ?? null
+  }
+
   async attach({ keeper, browser, signal }: MemberSession): Promise<void> {
     const channel = keeper.channel<never, Status>(STATUSES)
     // Members of this browser report by gossip, which also arrives while this page has no replica.
     const readRemote = (): void => {
       for (const { data } of channel.others) {
         const member = data && this.#members.get(data.replica)
-        if (data && member && member.browser !== browser) this.#statuses.set(data.replica, data)
+        if (data && member && member.browser !== browser) this.#hear(data)
       }
     }
     channel.onchange = readRemote
@@ -116,18 +139,32 @@ export class Roster {
     }
   }
 
+  #hear(status: Status): void {
+    this.#names.set(status.replica, status.name)
+    // COMPAT(0.7): Its open tabs do not report the end of their logs.
+    if (status.stored === undefined) return
+    if (status.role === 'leading') this.#leaders.set(status.epoch, status.name)
+    this.#reports.add(status)
+    this.#collecting ??= setTimeout(() => {
+      this.#collecting = undefined
+      this.#reports.publish()
+      this.#listener.updated()
+    }, COLLECT_FOR)
+  }
+
   #take(next: readonly MemberHere[]): void {
     const ids = new Set(next.map(({ replica }) => replica))
     const came = next.filter(({ replica }) => !this.#members.has(replica))
     const went = [...this.#members.values()].filter(({ replica }) => !ids.has(replica))
     for (const { replica } of went) {
       this.#members.delete(replica)
-      this.#statuses.delete(replica)
+      this.#reports.delete(replica)
     }
+    if (came.length > 0) this.#dropped.clear()
     for (const member of next) {
       this.#members.set(member.replica, member)
       this.#names.set(member.replica, member.name)
     }
-    if (came.length > 0 || went.length > 0) this.#changed({ came, went })
+    if (came.length > 0 || went.length > 0) this.#listener.changed({ came, went })
   }
 }

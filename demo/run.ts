@@ -30,12 +30,12 @@ export function startRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>, 
   return keeper.locks.request(STARTING, () => replaceRun(keeper, what, requires))
 }
 
-/** Starts a run, unless there is an unfinished one that any tab can help with. */
-export function ensureRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>): Promise<void> {
+/** Starts a run, unless there is an unfinished one that any tab can help with. Returns its id. */
+export function ensureRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>): Promise<string> {
   return keeper.locks.request(STARTING, async () => {
     const current = await currentRun(keeper)
     const isRunning = current !== null && !current.run.limited && (await current.job.progress()).open > 0
-    if (!isRunning) await replaceRun(keeper, what, {})
+    return isRunning ? current.run.id : replaceRun(keeper, what, {})
   })
 }
 
@@ -67,6 +67,16 @@ async function currentRun(keeper: Keeper): Promise<{ readonly run: Run; readonly
     const isMissing = error instanceof KeeperError && ['NoNode', 'BadArguments'].includes(error.code)
     if (isMissing || error instanceof SyntaxError) return null
     throw error
+  }
+}
+
+/** Reports each tile of the current run. Resolves when that run or the session has ended. */
+export async function followCurrentRun({ keeper, signal }: MemberSession, done: RunListener['done']): Promise<void> {
+  try {
+    const current = await currentRun(keeper)
+    if (current !== null) await follow(current.job, (result) => done(current.run, result), signal)
+  } catch (error) {
+    if (!(signal.aborted || error instanceof TaskError || error instanceof KeeperError)) throw error
   }
 }
 

@@ -1,11 +1,11 @@
 import type { KeeperEvents } from '../src/index.ts'
 import { listed, plural } from './dom.ts'
-import type { Status } from './gossip.ts'
 import type { JobEnd } from './job.ts'
 import { letter } from './names.ts'
 import type { Narrator } from './narrator.ts'
 import type { Outcome } from './outcome.ts'
 import type { Roster, RosterChange } from './roster.ts'
+import type { Status } from './status.ts'
 
 /** Writes sentences about what happens. */
 export class Story {
@@ -73,7 +73,7 @@ export class Story {
   }
 
   rejoining(ms: number): void {
-    this.#narrator.say(`This page has no session; it tries to join in ${(ms / 1000).toFixed(1)} s.`)
+    this.#narrator.say(`This page’s member is down, and tries to rejoin in ${(ms / 1000).toFixed(1)} s.`)
   }
 
   say(words: string): void {

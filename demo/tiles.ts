@@ -32,6 +32,8 @@ export interface Painter {
   readonly labels: Labels
 }
 
+export type DoneTile = Pick<JobResult<Tile>, 'index' | 'value' | 'by'>
+
 export type Show = (result: JobResult<Tile>) => void
 
 /** Checks the shape of a guest's result. The demo does not check the pixels. */

@@ -22,9 +22,32 @@ async function logsAgree(page: Page): Promise<number> {
     expect((await texts('.role')).sort()).toEqual(['Follower', 'Follower', 'Leader'])
     const positions = new Set(await texts('.position'))
     expect([...positions]).toEqual([expect.stringMatching(/^epoch (\d+)stored (\1:\d+)committed \2$/)])
+    expect(await texts('.entries .committed:last-child')).toEqual(await texts('.position .stored b'))
   }).toPass()
   return Number((await texts('.epoch b'))[0])
 }
+
+/** Returns the pairs of texts on the page that cover each other, and the texts that are cut off. */
+const overlapsOf = (page: Page): Promise<string[]> =>
+  page.evaluate(() => {
+    const boxes: { text: string; box: DOMRect }[] = []
+    const walker = document.createTreeWalker(document.querySelector('.team') as Element, NodeFilter.SHOW_TEXT)
+    for (let node = walker.nextNode(); node !== null; node = walker.nextNode()) {
+      const text = node.textContent?.trim() ?? ''
+      if (text === '' || !node.parentElement?.checkVisibility()) continue
+      const range = document.createRange()
+      range.selectNode(node)
+      for (const box of range.getClientRects()) boxes.push({ text, box })
+    }
+    const covers = (a: DOMRect, b: DOMRect): boolean =>
+      Math.min(a.right, b.right) - Math.max(a.left, b.left) > 2 &&
+      Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 2
+    const pairs = boxes.flatMap((a, at) =>
+      boxes.slice(at + 1).flatMap((b) => (covers(a.box, b.box) ? `${a.text} / ${b.text}` : [])),
+    )
+    const cut = [...document.querySelectorAll('.entries i')].filter((cell) => cell.scrollWidth > cell.clientWidth)
+    return [...pairs, ...cut.map((cell) => cell.textContent)]
+  })
 
 test('opening the page is enough: a picture appears, others join, and all of it works by keyboard', {
   // Three threads compute the picture, so its time depends on the idle cores.
@@ -48,7 +71,7 @@ test('opening the page is enough: a picture appears, others join, and all of it 
 
   // The unfolded part shows the queue and the members, and a tree in which one can change nodes.
   await page.locator('.inside > summary').press('Enter')
-  await expect(page.getByRole('region', { name: 'Queue mandelbrot' })).toContainText(/done\s*6\d/)
+  await expect(page.getByRole('region', { name: 'Queue mandelbrot' })).toContainText(/done\s*64/)
   await page.getByRole('tab', { name: 'Queues' }).press('ArrowRight')
   await page.getByRole('treeitem').first().focus()
   await page.keyboard.press('ArrowDown')
@@ -87,13 +110,47 @@ test('the page is accessible on wide and narrow screens, light and dark, and sho
   const epoch = await logsAgree(page)
   await page.locator('#kill-leader').click()
   await expect(page.locator('#failover [data-state=done] span')).toHaveText([
-    /^[A-Z] was elected in place of [A-Z]\.$/,
+    /^[A-Z] was elected in place of [A-Z]\. Its log (was newer: \d+:\d+ against|and [A-Z]’s both ended at \d+:\d+)/,
     /^Epoch \d+ began/,
     /caught up .*to \d+:\d+\.$/,
   ])
+  await expect(page.locator('#candidates .entries')).toHaveCount(2)
   await complete(page)
   expect(await logsAgree(page)).toBeGreaterThan(epoch)
   await checkAppearance(page, info)
+})
+
+test('the first tile is painted before the hidden tabs have loaded', async ({ context, openPage }) => {
+  await context.route(/\?member/, () => undefined)
+  const page = await openDemo(openPage, '/?samples=1')
+  await expect.poll(() => doneOf(page), { timeout: 20_000 }).toBeGreaterThan(0)
+  expect((await stateOf(page)).members).toBe(1)
+})
+
+test("the survivors paint in view while this page's own member is down, and each row explains itself @slow", async ({
+  context,
+  openPage,
+}) => {
+  // The page cannot open a keeper while this flag is set, because its worker never starts.
+  await context.addInitScript(`if (top === self) Worker = class extends Worker {
+    constructor(url, options) { super(globalThis.staysDown ? URL.createObjectURL(new Blob([])) : url, options) }
+  }`)
+  const page = await openDemo(openPage, '/?samples=1')
+  await expect.poll(() => stateOf(page)).toMatchObject({ name: 'A', leader: 'A', voters: 3, complete: true })
+  await page.evaluate('globalThis.staysDown = true')
+  await page.locator('#kill-leader').click()
+  await expect(page.locator('#outcome')).toContainText('no tile was lost')
+  await expect(page.locator('#state')).toHaveText('rejoining')
+  expect(await stateOf(page)).toMatchObject({ name: null, complete: true })
+
+  const rowOf = (role: string) => page.locator('#members li', { hasText: role })
+  await expect(rowOf('Gone').locator('.gap')).toHaveText(/^lacks 2:1 to 2:\d+$/)
+  await expect(rowOf('Leader').locator('.reason')).toHaveText('Won the election for epoch 2')
+  await expect(rowOf('Observer').locator('.reason')).toHaveText('No vote: two voters are no safer than one')
+  for (const width of [1280, 390]) {
+    await page.setViewportSize({ width, height: 800 })
+    await expect.poll(() => overlapsOf(page), { timeout: 5000 }).toEqual([])
+  }
 })
 
 test('the leader is killed: the page shows which tab took over and when, and that no tile was lost @slow', async ({

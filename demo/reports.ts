@@ -1,0 +1,39 @@
+import type { Status } from './status.ts'
+import { compareZxids } from './zxid.ts'
+
+/**
+ * Combines the members' reports, which are made at different moments, into one consistent view. A
+ * report that is ahead of its leader's waits for the leader's next one.
+ */
+export class Reports {
+  readonly #newest = new Map<number, Status>()
+  readonly #shown = new Map<number, Status>()
+
+  add(status: Status): void {
+    this.#newest.set(status.replica, status)
+  }
+
+  delete(replica: number): void {
+    this.#newest.delete(replica)
+    this.#shown.delete(replica)
+  }
+
+  /** Moves the reports that have arrived into the view. */
+  publish(): void {
+    for (const status of this.#newest.values()) {
+      const leader = status.leader === null ? undefined : this.#newest.get(status.leader)
+      const isAhead = leader?.role === 'leading' && compareZxids(status.stored, leader.stored) > 0
+      if (!isAhead) this.#shown.set(status.replica, status)
+    }
+  }
+
+  of(replica: number): Status | null {
+    return this.#shown.get(replica) ?? null
+  }
+
+  /** The report of the latest epoch, if possible one that knows a leader. */
+  get latest(): Status | null {
+    const rank = ({ epoch, leader }: Status): number => 2 * epoch + (leader === null ? 0 : 1)
+    return [...this.#shown.values()].sort((a, b) => rank(b) - rank(a))[0] ?? null
+  }
+}
