@@ -67,6 +67,30 @@ async function visit(page: Page, address: string): Promise<void> {
   await expect(page.locator('#picture')).toBeVisible()
 }
 
+/**
+ * Returns the code blocks that are cut off in a window of 1280 pixels. Loading hundreds of pages
+ * would take minutes, so one page of the manual takes the content of each in turn.
+ */
+async function cutOffBlocks(page: Page, address: string, pages: ReadonlyMap<string, string>): Promise<string[]> {
+  const withCode = [...pages].filter(([path, html]) => path.includes('manual') && html.includes('<pre'))
+  expect(withCode.length).toBeGreaterThan(50)
+  await page.setViewportSize({ width: 1280, height: 800 })
+  await page.goto(`${address}manual/index.html`, { waitUntil: 'networkidle' })
+  const found: string[] = []
+  for (const [path, html] of withCode) {
+    const blocks = await page.evaluate((text) => {
+      const content = new DOMParser().parseFromString(text, 'text/html').querySelector('.VPDoc')
+      if (content === null) throw new Error('A page of the manual has no content.')
+      document.querySelector('.VPDoc')?.replaceWith(content)
+      return [...content.querySelectorAll('pre')]
+        .filter((pre) => pre.scrollWidth > pre.clientWidth || pre.getBoundingClientRect().right > innerWidth)
+        .map((pre) => pre.textContent.slice(0, 40))
+    }, html)
+    found.push(...blocks.map((start) => `${path}: ${start}`))
+  }
+  return found
+}
+
 /** `profile` is a folder for the browser. */
 export async function checkSite(folder: string, profile: string): Promise<void> {
   const pages = readPages(folder)
@@ -87,6 +111,7 @@ export async function checkSite(folder: string, profile: string): Promise<void> 
     // The demo would otherwise connect to the signaling server that the build names.
     await browser.routeWebSocket(/./, (socket) => socket.close())
     await visit(await browser.newPage(), address)
+    expect(await cutOffBlocks(await browser.newPage(), address, pages)).toEqual([])
   } finally {
     await browser.close()
     await server.close()
