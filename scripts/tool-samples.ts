@@ -15,6 +15,9 @@ const LANDSCAPES = {
   Sunset: ['#8c2f5c', '#ffb347', '#35101f'],
 }
 
+/** The sample must keep a device busy for long enough that a second one can be seen to help. */
+const VIEWS = 6
+
 const SHEETS = [
   `Notes from the lighthouse
 
@@ -44,17 +47,20 @@ function landscape([sky, horizon, hills]: readonly string[], seed: number): Buff
     const shape = `polygon points="0,960 ${points} 1280,960"`
     return `<${shape} fill="${horizon}"/><${shape} fill="${hills}" opacity="${0.25 + 0.18 * ridge}"/>`
   })
-  return Buffer.from(`<svg xmlns="http://www.w3.org/2000/svg" width="1280" height="960">
+  return Buffer.from(`<svg xmlns="http://www.w3.org/2000/svg" width="1920" height="1440" viewBox="0 0 1280 960">
     <linearGradient id="sky" x2="0" y2="0.5"><stop stop-color="${sky}"/><stop offset="1" stop-color="${horizon}"/></linearGradient>
     <rect width="1280" height="960" fill="url(#sky)"/>
-    <circle cx="${250 + 260 * seed}" cy="${370 - 200 * Math.sin(seed)}" r="70" fill="#fff8e6"/>
+    <circle cx="${150 + ((260 * seed) % 1000)}" cy="${370 - 200 * Math.abs(Math.sin(seed))}" r="70" fill="#fff8e6"/>
     ${ridges.join('')}
   </svg>`)
 }
 
 mkdirSync(folder, { recursive: true })
-for (const [seed, [name, colours]] of Object.entries(LANDSCAPES).entries())
-  writeFileSync(new URL(`${name}.jpg`, folder), await sharp(landscape(colours, seed)).jpeg({ quality: 88 }).toBuffer())
+for (const [at, [name, colours]] of Object.entries(LANDSCAPES).entries())
+  for (let view = 1; view <= VIEWS; view++) {
+    const picture = sharp(landscape(colours, at * VIEWS + view)).jpeg({ quality: 85 })
+    writeFileSync(new URL(`${name}-${view}.jpg`, folder), await picture.toBuffer())
+  }
 
 const pdf = await PDFDocument.create({ updateMetadata: false })
 for (const text of SHEETS) addScannedPage(pdf, await printed(text, [360, 200]))

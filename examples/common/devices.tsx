@@ -1,7 +1,7 @@
 // Lists, adds and removes the user's devices, which are members, and volunteers, who are guests.
 import { useEffect, useState } from 'react'
 import type { GuestInfo, Keeper } from 'tabkeeper'
-import { useMembers, useMembership, useServeGuests } from 'tabkeeper/react'
+import { useMembers, useMembership, useServeGuests, useValue } from 'tabkeeper/react'
 import { Action } from './action.tsx'
 import { useFitness } from './fitness.ts'
 import { Link, linkWarning, type Offer } from './link.tsx'
@@ -70,8 +70,14 @@ export function Devices({ keeper, devices, totals, isWorking, setWorking }: Prop
   const { problem } = useFitness()
   const [offer, setOffer] = useState<Offer>()
   const show = async (link: string, text: string) => setOffer({ link, text, warning: await linkWarning(signaling) })
-  const addDevice = async () =>
-    show(await keeper.invitation({ page }), `This link gives access to all your ${words.files}`)
+  // A device that is away is in no list, so the group remembers that it has invited one.
+  const [hasInvited, setInvited] = useValue('/has-invited', false)
+  const rows = rowsOf(devices, guests, totals, words.doing)
+  const hasOthers = hasInvited || offer !== undefined || rows.length > 1 || links.length > 0
+  const addDevice = async () => {
+    await show(await keeper.invitation({ page }), `This link gives access to all your ${words.files}`)
+    setInvited(true)
+  }
   const addVolunteer = async () => {
     const terms = { queue, tasks: [task], expires: DAY, page: `${page}?volunteer` }
     const link = await keeper.invitation({ role: 'guest', ...terms })
@@ -89,7 +95,7 @@ export function Devices({ keeper, devices, totals, isWorking, setWorking }: Prop
     <section className="card">
       <h2>Devices</h2>
       <ul aria-label="Devices" className="devices">
-        {rowsOf(devices, guests, totals, words.doing).map(({ id, name, state, done }) => (
+        {rows.map(({ id, name, state, done }) => (
           <li key={id}>
             <b>{name}</b> <span data-state={state}>{state}</span> <span>{count(done, words.item)}</span>
             <progress value={done} max={totals.done || 1} aria-label={`Share of ${name}`} />
@@ -106,9 +112,11 @@ export function Devices({ keeper, devices, totals, isWorking, setWorking }: Prop
       <div className="buttons">
         <Action run={addDevice}>Add a device</Action>
         <Action run={addVolunteer}>Add a volunteer</Action>
-        <Action className="quiet" run={removeDevices}>
-          Remove other devices
-        </Action>
+        {hasOthers && (
+          <Action className="quiet" run={removeDevices}>
+            Remove other devices
+          </Action>
+        )}
       </div>
       <p role="alert">{error?.message}</p>
       {offer && <Link {...offer} />}

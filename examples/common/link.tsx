@@ -29,8 +29,11 @@ function answers(url: string): Promise<boolean> {
   }).finally(() => socket.close())
 }
 
+/** The link may appear below the fold, where the user would not notice it. */
+const reveal = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' })
+
 export const Link = memo(({ link, text, warning }: Offer) => (
-  <>
+  <div className="stack" key={link} ref={reveal}>
     <label>
       {text}
       <input id="link" readOnly value={link} onFocus={({ target }) => target.select()} />
@@ -40,10 +43,11 @@ export const Link = memo(({ link, text, warning }: Offer) => (
     ) : (
       <img
         width="280"
+        height="280"
         alt="The link as a QR code"
         src={`data:image/svg+xml,${encodeURIComponent(renderSVG(link, { border: 3 }))}`}
       />
     )}
     <Action run={() => navigator.clipboard.writeText(link)}>Copy the link</Action>
-  </>
+  </div>
 ))

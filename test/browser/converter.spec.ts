@@ -182,16 +182,37 @@ test('the photo converter leaves its sample to others while the browser scramble
   await press(laptop, 'Try a sample')
   await volunteer.goto(await linkFrom(laptop, 'Add a volunteer', /volunteer#/))
   for (const page of [laptop, volunteer]) await expect(page.getByText('scrambled a test picture')).toBeVisible()
-  await expect(laptop.getByRole('status')).toContainText('0 of 4 photos converted.')
+  await expect(laptop.getByRole('status')).toContainText('0 of 24 photos converted.')
 
   await volunteer.context().unrouteAll({ behavior: 'wait' })
   await volunteer.reload()
-  await expect(volunteer.getByRole('status')).toContainText('You have converted 4 photos')
+  await expect(volunteer.getByRole('status')).toContainText('You have converted 24 photos')
   await laptop.evaluate(() => scrollTo(0, 0))
-  await expect(laptop.locator('figcaption')).toContainText(['Dawn', 'Forest', 'Glacier', 'Sunset'])
+  await expect(laptop.locator('figcaption')).toContainText(['Dawn-1', 'Dawn-2', 'Dawn-3', 'Dawn-4'])
   // A smaller copy would have to pass through a canvas.
-  await expect(laptop.locator('#results img').first()).toHaveJSProperty('naturalWidth', 1280)
+  await expect(laptop.locator('#results img').first()).toHaveJSProperty('naturalWidth', 1920)
   await checkAppearance(laptop, info)
+})
+
+test('the photo converter names its library, reveals a link, and offers to remove devices once it has invited one', async ({
+  applications,
+  tabs,
+}) => {
+  const [page] = (await tabs(1)) as [Page]
+  await page.setViewportSize({ width: 1280, height: 600 })
+  await page.goto(`${applications}/examples/convert-photos/`)
+  await expect(page.getByRole('link', { name: 'Tabkeeper' })).toHaveJSProperty('href', `${applications}/`)
+  await expect(page.getByRole('list', { name: 'Devices' })).toContainText('this device')
+  const remove = page.getByRole('button', { name: 'Remove other devices' })
+  await expect(remove).toHaveCount(0)
+  await press(page, 'Add a device')
+  await expect(page.locator('#link')).toBeInViewport({ ratio: 0.9 })
+  await expect(page.getByRole('button', { name: 'Copy the link' })).toBeInViewport({ ratio: 0.9 })
+
+  // The invited device may have joined and left, so every page of the group has the button.
+  const other = await page.context().newPage()
+  await other.goto(page.url())
+  await expect(other.getByRole('button', { name: 'Remove other devices' })).toBeVisible()
 })
 
 test('the photo converter shows, retries, extends and clears an album of 0.7', async ({ applications, tabs }) => {
