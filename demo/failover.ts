@@ -70,14 +70,14 @@ export class Failover {
     if (this.#kill.next === null || this.#ballots.size > known) this.#showElection(next, last)
     if (this.#kill.next === null) {
       this.#show('epoch', 'done', `Epoch ${next.epoch} began. Entries now count from ${next.epoch}:1.`)
-      this.#show('catch-up', 'running', `${killed} is away, and was last seen at ${last.stored}.`)
+      this.#show('catch-up', 'running', `${killed} is away, and misses the new entries.`)
       this.#kill = { ...this.#kill, next }
     }
     const back = synced.find(({ replica, home }) => home === last.home && !survivors.includes(replica))
     if (back === undefined) return
     const words =
       back.replica === last.replica
-        ? `${killed} returned, and caught up from ${last.stored} to ${back.stored}.`
+        ? `${killed} returned, and caught up on ${next.epoch}:1 to ${back.stored}.`
         : `${letter(back.name)} joined, and caught up to ${back.stored}.`
     this.#show('catch-up', 'done', words)
     this.#kill = null

@@ -96,7 +96,7 @@ export class MembersPanel {
       row.item.classList.toggle('gone', isGone)
       row.item.classList.toggle('caught-up', caughtUp !== null)
       setText(row.role, isGone ? 'Gone' : isSilent ? 'Silent' : status === null ? 'Member' : ROLES[status.role])
-      setText(row.reason, status !== null && (isGone || isSilent) ? `Last seen at ${status.stored}` : reason)
+      setText(row.reason, status !== null && (isGone || isSilent) ? `Last report: ${status.stored}` : reason)
       setText(row.where, member === undefined ? '' : placeOf(member, own))
       setText(row.count, plural(count, 'tile'))
       if (status !== null) {
@@ -113,7 +113,7 @@ export class MembersPanel {
   #follow(row: Row, member: MemberHere | undefined): void {
     const status = member?.status ?? null
     if (row.isGone && row.status !== null && status !== null) {
-      const words = `Caught up from ${row.status.stored} to ${status.stored}`
+      const words = `Is back, and has caught up to ${status.stored}`
       row.caughtUp = { words, until: performance.now() + CAUGHT_UP_FOR }
     }
     if (member === undefined || performance.now() > (row.caughtUp?.until ?? 0)) row.caughtUp = null

@@ -70,7 +70,9 @@ async function ownEnsemble(): Promise<OwnEnsemble> {
 }
 
 /** Opens a keeper: in the ensemble that the invitation names, otherwise in the browser's own. */
-export async function openKeeper(options: Pick<KeeperOpenOptions, 'worker' | 'onNotice'>): Promise<Keeper> {
+export async function openKeeper(given: Pick<KeeperOpenOptions, 'worker' | 'onNotice'>): Promise<Keeper> {
+  // The first tile needs these features, so they load while the replica starts, and no others do.
+  const options = { ...given, preload: ['jobs', 'channels', 'admin'] } as const
   if (invited) return Keeper.join(location.href, { ...options, ...signaling })
   if (signalServer === null || !isSecureContext) return Keeper.open({ ...options, ensemble: LOCAL })
   const { ensemble, secret, isNew } = await ownEnsemble()
