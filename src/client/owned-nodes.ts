@@ -30,8 +30,8 @@ function createsOwned(op: Request | MultiOp): boolean {
 }
 
 /**
- * A node counts until a reply confirms its deletion. So a hold still counts if its signal has
- * aborted on waking, and its callback has returned and left a write behind.
+ * A node counts until it is disclaimed, or a reply confirms its deletion. So a hold still counts if
+ * its signal has aborted on waking, and its callback has returned and left a write behind.
  */
 export class OwnedNodes {
   readonly #paths = new Set<string>()

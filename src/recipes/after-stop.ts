@@ -2,6 +2,8 @@
 // whether its session has ended, and a recipe's steps must all run in one session. So each public
 // call begins with one of these functions, before it reads `context.client`. They do nothing while
 // the page knows its session, and nothing in a context that is pinned to a session.
+import type { ZnodeClient } from '../client/api.ts'
+import { ownedNodes } from '../client/owned-nodes.ts'
 import { type CallKind, type WaitingCalls, waitingCalls } from '../client/waiting-calls.ts'
 import type { RecipeContext } from './context.ts'
 
@@ -34,4 +36,12 @@ export function inKnownSession<T>(
  */
 export function repeatable<T>(context: RecipeContext, work: () => Promise<T>, kind: CallKind = 'other'): Promise<T> {
   return busyCalls(context)?.repeat(work, kind) ?? work()
+}
+
+/**
+ * Records that the application has released the node, which then causes no refusal of writes. If
+ * the session may already have ended, the node still counts, because earlier writes may be waiting.
+ */
+export function noteReleased(client: ZnodeClient, path: string): void {
+  if (client.state === 'connected' && waitingCalls.get(client)?.isClear()) ownedNodes.get(client)?.disclaim(path)
 }

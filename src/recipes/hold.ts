@@ -6,7 +6,7 @@ import { unlessAborted } from '../client/abort.ts'
 import type { CallOptions, Op, Stat, WatchEvent, ZnodeClient } from '../client/api.ts'
 import { holdDeadlines } from '../client/hold-deadline.ts'
 import { ownedNodes } from '../client/owned-nodes.ts'
-import { waitingCalls } from '../client/waiting-calls.ts'
+import { noteReleased } from './after-stop.ts'
 import type { RecipeContext } from './context.ts'
 import type { LockMode } from './lock-queue.ts'
 import { deleteEphemeral } from './nodes.ts'
@@ -221,9 +221,7 @@ export async function openHold(
   deadline?.add(() => lose('suspended'), end.signal, age())
   let released: Promise<void> | null = null
   const release = (): Promise<void> => {
-    // The lock stops counting before the reply, unless a write under it may still wait to be sent.
-    const isSettled = client.state === 'connected' && waitingCalls.get(client)?.isClear() === true
-    if (isSettled && !end.signal.aborted) ownedNodes.get(client)?.disclaim(path)
+    if (!end.signal.aborted) noteReleased(client, path)
     lose('released')
     released ??= deleteEphemeral(client, path)
     return released

@@ -8,6 +8,7 @@ import { parentOf } from '../base/paths.ts'
 import type { CreateMode, Data, ZnodeClient } from '../client/api.ts'
 import { warn } from '../client/known-options.ts'
 import { ownedNodes } from '../client/owned-nodes.ts'
+import { noteReleased } from './after-stop.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import { untilGone } from './node-change.ts'
 import { dataOrNull, ensureNode } from './nodes.ts'
@@ -139,12 +140,9 @@ export class NamedEphemeral {
 
   #release(): Promise<void> {
     this.#shared.users--
-    if (this.#isExclusive) this.#shared.exclusiveUsers--
+    if (this.#isExclusive && --this.#shared.exclusiveUsers === 0) noteReleased(this.#client, this.#path)
     return this.#shared.mutex.run(async () => {
-      if (this.#shared.users > 0) {
-        if (this.#shared.exclusiveUsers === 0) ownedNodes.get(this.#client)?.disclaim(this.#path)
-        return
-      }
+      if (this.#shared.users > 0) return
       if (this.#isUncertain) await settleOutcome(this.#client, this.#path).catch(swallow())
       await deleteOwn(this.#client, this.#path)
       if (this.#shared.users === 0) sharedNodes.get(this.#client)?.delete(this.#path)

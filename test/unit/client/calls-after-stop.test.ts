@@ -546,6 +546,33 @@ describe('a write of a woken page', () => {
     return afterStop(LONG, () => Promise.all([keeper.create('/w'), setCell(), addTask()].map(codeOf)))
   }
 
+  describe.each<[string, () => Promise<() => Promise<void>>]>([
+    ['a lock', async () => (await keeper.locks.acquire('x', { lossPolicy: 'lost' })).release],
+    ['an explicit id', async () => (await group().join(null, { id: 'me' })).leave],
+  ])('that gives up %s without an answer', (_, hold) => {
+    test('succeeds if it did so before the stop', async () => {
+      const release = await tabs.until(hold())
+      pending(release())
+      page.freeze()
+      expect(await afterStop(LONG, () => codeOf(setCell()))).toBe('resolved')
+    })
+
+    test('is refused if it did so after waking', async () => {
+      const release = await tabs.until(hold())
+      const [written] = await afterStop(LONG, () => Promise.all([codeOf(setCell()), release()]))
+      expect(written).toBe('SessionExpired')
+    })
+
+    test('is refused if it did so without a connection', async () => {
+      const release = await tabs.until(hold())
+      page.cut()
+      await tabs.server.settled()
+      page.expire()
+      const [written] = await tabs.until(Promise.all([codeOf(keeper.create('/w')), release()]))
+      expect(written).toBe('SessionExpired')
+    })
+  })
+
   test.each<[string, () => unknown]>([
     ['a shared lock', () => keeper.locks.acquire('x', { mode: 'shared' })],
     ['a lock that it had stolen', () => keeper.locks.acquire('x', { steal: true })],
