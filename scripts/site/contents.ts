@@ -25,7 +25,7 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Start: ['README.md', 'examples/README.md'],
   Guides: [
     ...guides('tutorial', 'jobs', 'api', 'tasks', 'typescript', 'engines', 'devices', 'node-devices'),
-    ...guides('data', 'tabs', 'outbox', 'react', 'stores', 'troubleshooting'),
+    ...guides('data', 'tabs', 'outbox', 'react', 'stores', 'board', 'troubleshooting'),
   ],
   Reference: Object.values(REFERENCE).flat(),
   Internals: [

@@ -12,6 +12,7 @@ const EXAMPLES = [
   'spread-job',
   'convert-photos',
   'outbox',
+  'board',
   'invitation',
   'who-is-here',
   'shared-text',

@@ -18,6 +18,8 @@ const GIVEN: Readonly<Record<string, string>> = {
   httpServer: "import('node:http').Server",
   userOf: "(request: import('node:http').IncomingMessage) => Promise<string | null>",
   freshToken: '() => Promise<string>',
+  userName: 'string',
+  showEditor: '(text: string, signal: AbortSignal) => Promise<string>',
 }
 
 const options = {

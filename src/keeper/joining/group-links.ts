@@ -28,7 +28,7 @@ export function claim(invited: Pick<Invitation, 'ensemble' | 'isAppNamed'>): voi
 
 /**
  * Marks an invitation if its ensemble only looks like a group's, because the application has chosen
- * a name such as `room-<UUID>`. The page of a real group has claimed its ensemble before opening it.
+ * a name such as `room-<UUID>`. A page claims a real group's ensemble before it opens it.
  */
 export const withOrigin = (invitation: Invitation): Invitation =>
   groupNameOf(invitation) === null || claimed.has(invitation.ensemble)
@@ -37,7 +37,7 @@ export const withOrigin = (invitation: Invitation): Invitation =>
 
 /**
  * Emits `UnclaimedLink` unless this page claims the link in time, and `Over` if it does so later.
- * `opened` is the name of the group that has left the link alone, and `signal` aborts when it closes.
+ * `opened` is the name of the group that ignores the link, and `signal` aborts when it closes.
  */
 export function reportUnclaimed(
   invited: Invitation,
