@@ -49,6 +49,7 @@ class Thread {
 /** The threads in which one member or guest computes tiles. */
 export class Calculator {
   readonly #threads: readonly Thread[]
+  #isTerminated = false
 
   constructor(threads: number) {
     this.#threads = Array.from({ length: threads }, () => new Thread())
@@ -59,7 +60,8 @@ export class Calculator {
     return {
       paint: async (tile, { shared }) => {
         const { run, samples, photo } = shared
-        began(run, tile)
+        // A killed member may still start a tile that it had fetched, but it will not paint it.
+        if (!this.#isTerminated) began(run, tile)
         const thread = this.#threads.reduce((least, one) => (one.load < least.load ? one : least))
         return { name, bytes: await thread.compute({ run, tile, samples }, photo) }
       },
@@ -71,6 +73,7 @@ export class Calculator {
 
   /** Ends the threads. The tiles that are not done fail. */
   terminate(): void {
+    this.#isTerminated = true
     for (const thread of this.#threads) thread.terminate()
   }
 }
