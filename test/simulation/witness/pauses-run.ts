@@ -152,7 +152,7 @@ export class PausesRun {
 
   /**
    * The leader sleeps for long, and a visitor takes the lease but stalls before it writes. The
-   * leader wakes, and renews its holds without a write. It is cut off, and the visitor continues.
+   * leader wakes, and renews the lease without a write. It is cut off, and the visitor continues.
    */
   async #resumeDuringElection(random: Random): Promise<void> {
     const scene = this.#scene
@@ -168,10 +168,13 @@ export class PausesRun {
     scene.freeze(visitor, null)
     scene.part(leader, visitor, 16_000)
     await scene.pass(2100)
-    this.#wake(leader)
+    // Only its worker runs at first, because the page would release its lock, which is a write.
+    const { end } = server
+    scene.thaw(leader)
     await scene.pass(1000)
-    if (server.uses.length > uses + 1) scene.count('former-leader-resumes')
+    if (server.uses.length > uses + 1 && server.end === end) scene.count('former-leader-resumes')
     this.#leave(leader, 'cut off', 13_000, random)
+    this.#wake(leader)
     await scene.pass(2100)
     scene.thaw(visitor)
     await scene.pass(10_000)
@@ -199,7 +202,7 @@ export class PausesRun {
     const scene = this.#scene
     const page = this.#pages.get(node) as Page
     if (!node.alive) return scene.start(node)
-    if (!node.frozen) return
+    if (page.runs) return
     scene.thaw(node)
     page.member.unblock()
     // A page that was asleep learns too late that it has lost its lock, as the manual says.
