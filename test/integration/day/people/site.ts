@@ -1,0 +1,30 @@
+import { cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { SWITCH_ON } from '../../../browser/debug-log.ts'
+import { type Site, serveFolder } from '../../package/static-server.ts'
+import { application, type Settings } from '../page.ts'
+import { board } from './board.ts'
+
+const LIB = fileURLToPath(new URL('../../../../lib', import.meta.url))
+const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>A board</title>'
+/** tsx wraps functions in this helper. */
+const NAME_HELPER = 'const __name = (named) => named'
+
+/**
+ * Serves `index.html`, which runs the day's application on a board, and the empty `elsewhere.html`.
+ */
+export function serveBoard(folder: string, own: Omit<Settings, 'library'>): Promise<Site> {
+  cpSync(LIB, join(folder, 'lib'), { recursive: true })
+  const library = [
+    `import * as tabkeeper from './lib/index.js'`,
+    NAME_HELPER,
+    `export const Keeper = (window.board = (${board})(tabkeeper))`,
+  ]
+  writeFileSync(join(folder, 'board.js'), library.join(';\n'))
+  const settings: Settings = { ...own, library: './board.js' }
+  const script = [SWITCH_ON, NAME_HELPER, `window.day = (${application})(${JSON.stringify(settings)})`]
+  writeFileSync(join(folder, 'index.html'), `${HEAD}<script>${script.join(';\n')}</script>`)
+  writeFileSync(join(folder, 'elsewhere.html'), HEAD)
+  return serveFolder(folder, { 'cache-control': 'max-age=86400' })
+}
