@@ -138,6 +138,9 @@ const CI: Readonly<Record<string, Work>> = {
   devices: alone(devices('homes')),
   day: alone(inWholeBrowser(npm('test:day', '--actions', '16', '--session-timeout', '20000'))),
   'day-stopped': alone(inWholeBrowser(npm('test:day', '--stop', '--vote', 'tabs', '--actions', '8'))),
+  'day-people': alone(
+    inWholeBrowser(npm('test:people', '--actions', '10', '--session-timeout', '20000', '--wait-limit', '10000')),
+  ),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
   'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
   knip: { ...npx('knip'), lane: 'background' },
@@ -172,6 +175,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   day: inWholeBrowser(npm('test:day', '--seeds', '1-2', '--actions', '100')),
   'day-stopped': inWholeBrowser(npm('test:day', '--stop', '--actions', '60')),
   'day-stopped-webkit': inWebKit(npm('test:day', '--stop', '--engine', 'webkit', '--actions', '60')),
+  'day-people': inWholeBrowser(npm('test:people', '--actions', '500')),
   outbox: needing(['network', 'unshare'], inAllEngines(inWholeBrowser(npm('test:outbox')))),
   package: npm('test:package', '--all'),
   'package-node-24': needing(['node-24'], npm('test:package', 'node-24')),
