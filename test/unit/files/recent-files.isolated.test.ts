@@ -1,10 +1,10 @@
-import fc from 'fast-check'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { copyIntoStore } from '../../../src/files/copy-into-store.ts'
 import { pieceCount } from '../../../src/files/pieces.ts'
 import { RECENT_BYTES_MAX, RECENT_FOR, withRecentFiles } from '../../../src/files/recent-files.ts'
 import { type FileStore, type FindPurpose, idsOf, noRoom } from '../../../src/files/store.ts'
+import { cases, fc } from '../../fixtures/fast-check.ts'
 import { contentOf, sha256 } from './content.ts'
 import { memoryStore } from './memory-store.ts'
 import { fileStoreContract } from './store.contract.ts'
@@ -82,7 +82,7 @@ it('a store with recent files answers like the plain one, and stores the same', 
     }
     for (const id of 'abc') expect(await observe(disk, id)).toEqual(await observe(plain, id))
   })
-  await fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: cases({ ci: 20, nightly: 200 }) })
 })
 
 it('the first reader of a new file gets it from memory, and the second from disk', async () => {
