@@ -55,6 +55,8 @@ export class Scene {
   readonly apart = new Set<string>()
   /** Called when a tab has taken a step at which it may be stopped. */
   stepTaken: (tab: Tab, step: 'lock' | 'write') => void = () => undefined
+  /** Called with the id of a worker that has woken just before its eviction, or has missed a probe. */
+  evictedWhileRunning: (worker: string) => void = () => undefined
   /** Returns true if a running worker does not answer a probe in time. */
   isAnswerMissed: () => boolean = () => false
   readonly #devices = new Map<string, Device>()
@@ -298,7 +300,10 @@ export class Scene {
       const identity = claimedBy(name)
       if (identity === null) return
       this.say(`${victim.id} loses ${identity.replica}`)
-      if (!victim.frozen) this.count('evicted-while-running')
+      if (!victim.frozen) {
+        this.count('evicted-while-running')
+        this.evictedWhileRunning(victim.id)
+      }
       if (!device.locks.heldBy(victim).some((lock) => lock.startsWith(offerPrefix(identity))))
         this.breaks(new Violation('O3', `${victim.id} is evicted from ${identity.replica}, which it has not offered`))
     }

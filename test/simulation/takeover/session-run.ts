@@ -25,6 +25,8 @@ const TABS_MAX = 4
 const ENDS_WITHIN = 4000
 /** A hidden page records a new session with its next tick, within this many milliseconds. */
 const RECORDS_WITHIN = 1000
+/** An evicted worker ends within this many milliseconds if it is in use. */
+const EVICTION_MS = 1000
 const WRITES_WITHIN = 60_000
 const LOOK_MS = 250
 
@@ -59,6 +61,10 @@ export class SessionRun {
       return latest
     }
     this.#site = { scene, code: await pageCode(), storage: new SharedStorage(), answerers: new Map(), entries: [], now }
+    scene.evictedWhileRunning = (id) => {
+      const page = this.#pages.find(({ tab }) => tab.worker?.id === id)
+      if (page !== undefined) this.#site.entries.push({ page: page.name, at: now(), kind: 'note', text: 'evicted' })
+    }
     let failure: string | null = null
     try {
       await this.#play()
@@ -66,8 +72,8 @@ export class SessionRun {
       failure = error instanceof Violation ? error.message : String((error as Error)?.stack ?? error)
     }
     for (const [name, count] of countExemptions(this.#judged, RULES)) marks.set(`excused: ${name}`, count)
-    const leftOut = this.#site.entries.length - this.#judged.length
-    if (leftOut > 0) marks.set('excused: holds lost in two takeovers in a row', leftOut)
+    for (const name of this.#site.entries.flatMap((one) => this.#exemptionOf(one) ?? []))
+      scene.count(`excused: ${name}`)
     for (const end of world.atEnd) end()
     const { seed, now: virtualMs, events } = world
     return { seed, failure, virtualMs, events, committed: scene.committed, marks, log, faults: this.#taken }
@@ -77,18 +83,21 @@ export class SessionRun {
     return this.#pages.at(-1) as Page
   }
 
-  /**
-   * The entries, except for the holds that a page has lost after two other tabs were stopped within
-   * one timeout. Two takeovers in a row can outlast a hold's time without a confirmation.
-   */
+  /** The entries, except for the lost holds that have an exemption here, but none in the day. */
   get #judged(): Entry[] {
-    const { entries } = this.#site
-    const stops = entries.filter((entry) => entry.kind === 'note' && entry.text.startsWith('stopped'))
-    const followsTwoStops = ({ page, at }: Entry): boolean => {
-      const recent = stops.filter((stop) => at - SESSION_TIMEOUT < stop.at && stop.at < at).map((stop) => stop.page)
-      return !recent.includes(page) && new Set(recent).size >= 2
-    }
-    return entries.filter((one) => !(one.kind === 'aborted' && one.text.endsWith('suspended') && followsTwoStops(one)))
+    return this.#site.entries.filter((entry) => this.#exemptionOf(entry) === null)
+  }
+
+  #exemptionOf(loss: Entry): string | null {
+    if (loss.kind !== 'aborted' || !loss.text.endsWith('suspended')) return null
+    const within = (ms: number, pattern: RegExp): string[] =>
+      this.#site.entries
+        .filter((one) => one.kind === 'note' && loss.at - ms < one.at && one.at < loss.at && pattern.test(one.text))
+        .map(({ page }) => page)
+    if (within(EVICTION_MS, /^evicted$/).includes(loss.page)) return 'holds of a page that woke during its eviction'
+    // Two takeovers, or one right after the page's own stop, can outlast a hold's last confirmation.
+    const gone = within(SESSION_TIMEOUT, /^(stopped|left)/)
+    return gone.at(-1) !== loss.page && new Set(gone).size >= 2 ? 'holds lost by two stops in a row' : null
   }
 
   async #play(): Promise<void> {
@@ -155,7 +164,8 @@ export class SessionRun {
       // A blocked page can start no worker, so the takeovers must be over.
       await this.#untilWritten(this.#visible)
       await this.#untilWritten(busy)
-      const ms = random.int(SESSION_TIMEOUT, 2 * SESSION_TIMEOUT)
+      // The page may have the lock meanwhile, for which the visible one must not wait too long.
+      const ms = random.int(SESSION_TIMEOUT, SESSION_TIMEOUT + 6000)
       busy.block(ms)
       await this.#scene.until(ms)
       await this.#untilWritten(busy)
