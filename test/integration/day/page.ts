@@ -320,6 +320,8 @@ export function application({ library, olderLibrary, options, linksNeedMainThrea
     readUntilAdvised: (ms: number) => untilAdvised(sleep(ms)),
     compete: async (): Promise<void> => compete(await opened),
     async untilUnlinked(): Promise<void> {
+      // A page whose vote is at a server is never alone, and keeps its link to the witness.
+      if (options.signaling) return
       const keeper = await opened
       while ((await keeper.inspect()).links.some(({ state }) => state === 'open')) await sleep(100)
       // The page learns it with its worker's next tick.
