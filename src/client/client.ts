@@ -152,14 +152,14 @@ export class Client implements ZnodeClient {
     return !this.#requests.owned.isEmpty
   }
 
-  /** Sends no later call over the current connection until `release`. */
-  holdBack(): void {
-    this.#session.holdBack()
+  /** Sends no later call over the current connection until `release` names this stop. */
+  holdBack(stop: number): void {
+    this.#session.holdBack(stop)
   }
 
-  /** Ends `holdBack`. */
-  release(): void {
-    this.#session.release()
+  /** Sends the calls that were held back for this stop or an earlier one. */
+  release(stop: number): void {
+    this.#session.release(stop)
   }
 
   /**

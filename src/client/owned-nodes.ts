@@ -44,6 +44,11 @@ export class OwnedNodes {
     return this.#paths.size === 0 && !this.#hasOthers && ![...this.#creating].some((call) => call.uncertain)
   }
 
+  /** True if a node is known to count. Unlike `isEmpty`, this takes constant time. */
+  get hasKnownNode(): boolean {
+    return this.#paths.size > 0
+  }
+
   /** Counts an existing node of this session, unless it is the library's bookkeeping. */
   claim(path: string): void {
     if (BOOKKEEPING.test(path)) return

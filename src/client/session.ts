@@ -107,8 +107,8 @@ export class Session {
   #connection: Connection | null = null
   /** The calls that wait to be sent or resent, in order. */
   #waiting: PendingCall[] = []
-  /** The calls since `holdBack`, in order. Null while calls are not held back. */
-  #held: PendingCall[] | null = null
+  /** The calls that are held back, in order, by the stop for which they are. */
+  #held: { readonly stop: number; readonly calls: PendingCall[] }[] = []
   /** Passes reads to this page's own replica while there is no connection. */
   readonly #offline: ReturnType<MakeOfflineReads> | undefined
   /** True while a flush is scheduled. */
@@ -212,7 +212,7 @@ export class Session {
   submit(call: PendingCall): void {
     if (this.#end !== null) this.#endCall(call, this.#end.code, this.#end.reason)
     else if (this.#closing) call.fail('Closed', 'the client is closing')
-    else if (this.#held !== null) this.#held.push(call)
+    else if (this.#held.length > 0) this.#held.at(-1)?.calls.push(call)
     else {
       this.#waiting.push(call)
       if (!this.#isAway) return this.#flushSoon()
@@ -222,11 +222,11 @@ export class Session {
   }
 
   /**
-   * Sends no later call over this connection until `release`. If the session turns out to have
-   * ended, these calls are then known not to have been applied.
+   * Sends no later call over this connection until `release` names this stop (see `StopDetector`).
+   * If the session turns out to have ended, these calls are then known not to have been applied.
    */
-  holdBack(): void {
-    if (this.#state === 'connected') this.#held ??= []
+  holdBack(stop: number): void {
+    if (this.#state === 'connected' && this.#held.at(-1)?.stop !== stop) this.#held.push({ stop, calls: [] })
   }
 
   /** Like `submit` while there is a connection, but for a call that must not be held back. */
@@ -235,11 +235,11 @@ export class Session {
     this.#flushSoon()
   }
 
-  /** Ends `holdBack`. */
-  release(): void {
-    if (this.#held === null) return
-    this.#waiting = [...this.#waiting, ...this.#held]
-    this.#held = null
+  /** Sends the calls that were held back for this stop or an earlier one. The default is all. */
+  release(upTo = Number.POSITIVE_INFINITY): void {
+    if (this.#held.length === 0) return
+    this.#waiting = [...this.#waiting, ...this.#held.flatMap(({ stop, calls }) => (stop <= upTo ? calls : []))]
+    this.#held = this.#held.filter(({ stop }) => stop > upTo)
     this.#flushSoon()
   }
 

@@ -13,26 +13,36 @@ const GAP_MIN_MS = 1500
 export class StopDetector {
   readonly #client: Client
   readonly #clock: Clock
-  readonly #confirmed: () => void
+  readonly #confirmed: (stop: number) => void
   /** Null unless the timer runs. */
   #tickedAt: number | null = null
   #cancel = (): void => undefined
-  /** Identifies the latest stop, until the session has proved to be alive after it. */
-  #stop: object | null = null
+  /** The number of the latest stop. Stops are numbered from 1. */
+  #latest = 0
+  /** The number of the latest stop after which the session has proved to be alive. */
+  #survived = 0
 
-  /** `confirmed` is called when the session has proved to be alive after a stop. */
-  constructor(client: Client, clock: Clock, confirmed: () => void) {
+  /** `confirmed` is called when the session has proved to be alive after the stop of that number. */
+  constructor(client: Client, clock: Clock, confirmed: (stop: number) => void) {
     this.#client = client
     this.#clock = clock
     this.#confirmed = confirmed
     client.onState(({ state }) => {
       // The server accepts a connection only for a live session.
-      if (state === 'connected') this.#stop = null
+      if (state === 'connected') this.#survived = this.#latest
       this.ticked()
       if (state !== 'lost' && state !== 'closed') return
       this.#cancel()
       this.#tickedAt = null
     })
+  }
+
+  get latest(): number {
+    return this.#latest
+  }
+
+  get survived(): number {
+    return this.#survived
   }
 
   /** Starts the timer, which runs until the session ends. */
@@ -50,7 +60,7 @@ export class StopDetector {
    */
   isInDoubt(): boolean {
     this.ticked()
-    return this.#stop !== null
+    return this.#survived < this.#latest
   }
 
   /** Records that the page runs. */
@@ -65,14 +75,13 @@ export class StopDetector {
   stopped(): void {
     const client = this.#client
     if (client.state === 'connecting') return
-    const stop = {}
-    this.#stop = stop
+    const stop = ++this.#latest
     if (client.state !== 'connected') return
     const answered = (error?: unknown): void => {
       // After these errors, the next connection decides.
-      if (this.#stop !== stop || hasCode(error, 'ConnectionLoss', 'SessionExpired', 'SessionMoved')) return
-      this.#stop = null
-      this.#confirmed()
+      if (stop <= this.#survived || hasCode(error, 'ConnectionLoss', 'SessionExpired', 'SessionMoved')) return
+      this.#survived = stop
+      this.#confirmed(stop)
     }
     client.probe().then(answered, answered)
   }

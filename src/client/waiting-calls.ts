@@ -7,6 +7,8 @@ import type { ZnodeClient } from './api.ts'
 import type { Client } from './client.ts'
 import type { Clock } from './clock.ts'
 import { microtask } from './microtask.ts'
+import { ownedNodes } from './owned-nodes.ts'
+import type { StopDetector } from './stop-detector.ts'
 
 /** The waiting calls of the `Sessions` to which each client belongs. */
 export const waitingCalls: WeakMap<ZnodeClient, WaitingCalls> = new WeakMap()
@@ -20,6 +22,7 @@ export type CallKind = 'write' | 'other'
 
 interface CurrentSession {
   client(): Client
+  stops(): Pick<StopDetector, 'latest' | 'survived'>
   /** See `StopDetector.isInDoubt`. False if no further session follows. */
   isInDoubt(): boolean
 }
@@ -34,7 +37,8 @@ interface WaitTerms {
 interface Waiter {
   /** The position of the call among all calls. */
   readonly order: number
-  readonly needsKnownSession: boolean
+  /** True if the call may start although the session is in doubt. */
+  readonly isReady: () => boolean
   readonly start: () => void
 }
 
@@ -68,6 +72,10 @@ export class WaitingCalls {
   untilKnown({ kind, signal, givesUp }: WaitTerms): Promise<void> {
     const client = this.#session.client()
     const madeAt = this.#clock.now()
+    const stops = this.#session.stops()
+    const { latest } = stops
+    // A call does not wait for later stops, or it would starve in a page that is blocked repeatedly.
+    const isReady = (): boolean => stops.survived >= latest
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(abortError(signal))
       const abort = (): void => {
@@ -81,7 +89,7 @@ export class WaitingCalls {
         else if (givesUp && madeAt < client.overSince) reject(new KeeperError('SessionExpired'))
         else resolve()
       }
-      const waiter = { order: this.#calls++, needsKnownSession: true, start }
+      const waiter = { order: this.#calls++, isReady, start }
       this.#waiters.add(waiter)
       if (signal !== undefined) onAbort(signal, abort)
     })
@@ -90,13 +98,16 @@ export class WaitingCalls {
   /** Makes the call, and makes it again in the next session where that is safe. */
   async repeat<T>(call: (client: Client) => Promise<T>, kind: CallKind): Promise<T> {
     const order = this.#calls++
-    const turn = () => new Promise<void>((start) => this.#waiters.add({ order, needsKnownSession: false, start }))
+    const turn = () => new Promise<void>((start) => this.#waiters.add({ order, isReady: () => true, start }))
     if (this.#phase !== 'open' && this.#session.client().state !== 'lost') await turn()
     for (;;) {
       const client = this.#session.client()
       const madeAt = this.#clock.now()
+      const isHeldBack = kind === 'write' && this.#session.isInDoubt()
       // A write that was sent in an ended session would have an unknown outcome.
-      if (kind === 'write' && this.#session.isInDoubt()) client.holdBack()
+      if (isHeldBack) client.holdBack(this.#session.stops().latest)
+      // A lock that is released after this call stops counting, but must still cover the write.
+      const isUnderHold = !isHeldBack && ownedNodes.get(client)?.hasKnownNode === true
       this.#running++
       try {
         return await call(client)
@@ -106,7 +117,7 @@ export class WaitingCalls {
         // `overSince` is −Infinity, so every call qualifies.
         const isOver = client.state === 'lost' && hasCode(error, 'SessionExpired') && error.outcome !== 'unknown'
         const hasSuccessor = this.#phase === 'collecting' || this.#session.client() !== client
-        const isRefused = kind === 'write' && client.mayOwnNodes
+        const isRefused = kind === 'write' && (isUnderHold || client.mayOwnNodes)
         if (!isOver || !hasSuccessor || isRefused || madeAt < client.overSince) throw error
       } finally {
         if (--this.#running === 0 && this.#phase === 'collecting') microtask(() => this.renewed())
@@ -139,7 +150,7 @@ export class WaitingCalls {
   resume(): void {
     if (this.#phase === 'collecting') return
     const isKnown = !this.#session.isInDoubt()
-    const ready = [...this.#waiters].filter(({ needsKnownSession }) => isKnown || !needsKnownSession)
+    const ready = [...this.#waiters].filter(({ isReady }) => isKnown || isReady())
     this.#phase = ready.length > 0 ? 'starting' : 'open'
     for (const waiter of ready.sort((a, b) => a.order - b.order)) {
       this.#waiters.delete(waiter)

@@ -494,6 +494,40 @@ test('a write is held back although the connection outlives the stop', async () 
   expect(sent).not.toContain('/held-back')
 })
 
+test('the calls of a page that is blocked again and again make progress between the blocks', async () => {
+  await tabs.until(setCell())
+  tabs.lag = () => 10
+  const block = async (): Promise<void> => {
+    page.freeze()
+    await tabs.pass(SHORT, 500)
+    page.thaw()
+  }
+  const applied: string[] = []
+  await block()
+  keeper.create('/n').then(() => applied.push('create'), ignore)
+  setCell().then(() => applied.push('set'), ignore)
+  for (let blocks = 0; blocks < 8; blocks++) {
+    await tabs.server.settled()
+    await block()
+  }
+  expect(applied).toEqual(['create', 'set'])
+})
+
+test('a probe that was answered before a second stop does not release the calls after that stop', async () => {
+  tabs.lag = () => 10
+  page.freeze()
+  await tabs.pass(SHORT, 500)
+  page.thaw()
+  const early = codeOf(keeper.create('/early'))
+  await tabs.server.settled()
+  page.freeze()
+  await tabs.pass(LONG, 500)
+  tabs.lag = () => 0
+  const late = await afterStop(0, () => Promise.all([keeper.create('/late'), setCell()].map(codeOf)))
+  expect(late).toEqual(['resolved', 'resolved'])
+  await tabs.until(early)
+})
+
 test('an addition that was in flight at the stop is not repeated', async () => {
   await tabs.until(keeper.counter('n').add(1))
   tabs.fate = (frame) => {
@@ -659,6 +693,18 @@ describe('a write of a woken page', () => {
     void hold.release()
     page.freeze()
     expect(await afterStop(LONG, () => codeOf(keeper.create('/w')))).toBe('resolved')
+  })
+
+  test('does not overwrite the next holder if it was still waiting to be sent when its lock was released', async () => {
+    await tabs.until(keeper.create('/n'))
+    const hold = await tabs.until(keeper.locks.acquire('x'))
+    // The connection takes only some of these writes at a time.
+    const writes = Array.from({ length: 12 }, () => codeOf(keeper.setData('/n', new Uint8Array(900_000))))
+    pending(hold.release())
+    page.freeze()
+    await tabs.until(other.locks.request('x', () => other.setData('/n', 'next holder')))
+    expect(new Set(await afterStop(0, () => Promise.all(writes)))).toEqual(new Set(['SessionExpired']))
+    expect(text(await tabs.until(other.getData('/n')))).toBe('next holder')
   })
 
   test('is refused if it releases its lock only after waking', async () => {
