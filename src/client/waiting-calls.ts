@@ -42,7 +42,14 @@ interface Waiter {
   readonly start: () => void
 }
 
-const EXCLUDED_OTHERS = 'the session has ended while this page held a lock or another ephemeral node'
+/** Returns the error for a write that was made in this client's session, if it must be refused. */
+export function refusalOfWrite(client: ZnodeClient): KeeperError | null {
+  if (client.state !== 'lost' || ownedNodes.get(client)?.isEmpty !== false) return null
+  return new KeeperError(
+    'SessionExpired',
+    'the session has ended while this page held a lock or another ephemeral node',
+  )
+}
 
 export class WaitingCalls {
   readonly #session: CurrentSession
@@ -84,8 +91,9 @@ export class WaitingCalls {
       }
       const start = (): void => {
         signal?.removeEventListener('abort', abort)
+        const refusal = kind === 'write' ? refusalOfWrite(client) : null
         if (client === this.#session.client()) resolve()
-        else if (kind === 'write' && client.mayOwnNodes) reject(new KeeperError('SessionExpired', EXCLUDED_OTHERS))
+        else if (refusal !== null) reject(refusal)
         else if (givesUp && madeAt < client.overSince) reject(new KeeperError('SessionExpired'))
         else resolve()
       }

@@ -2,7 +2,8 @@
 // may have to be retried, and a later item must not overtake it then. So one transaction per queue
 // is in flight at a time. Concurrent calls on separate PlainQueue objects share one.
 import { hasCode } from '../base/errors.ts'
-import type { Op } from '../client/api.ts'
+import type { Op, ZnodeClient } from '../client/api.ts'
+import { refusalOfWrite } from '../client/waiting-calls.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import type { RecipeContext } from './context.ts'
 import type { ExactlyOnceWriter } from './exactly-once.ts'
@@ -14,6 +15,8 @@ const BATCH_MAX = 100
 
 interface Item {
   readonly create: Op
+  /** The client of the session in which the call was made. */
+  readonly client: ZnodeClient
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
@@ -40,7 +43,10 @@ export function addInOrder(
   writer: ExactlyOnceWriter,
   create: Op,
 ): Promise<void> {
-  return new Promise((resolve, reject) => nextBatch(context, queue, writer).set(writer, { create, resolve, reject }))
+  const { client } = context
+  return new Promise((resolve, reject) =>
+    nextBatch(context, queue, writer).set(writer, { create, client, resolve, reject }),
+  )
 }
 
 /** Returns the batch that this writer's next item joins, and schedules it if it is new. */
@@ -74,8 +80,15 @@ async function add(
   context: RecipeContext,
   queue: string,
   writer: ExactlyOnceWriter,
-  items: readonly Item[],
+  given: readonly Item[],
 ): Promise<void> {
+  const items: Item[] = []
+  for (const item of given) {
+    const refusal = refusalOfWrite(item.client)
+    if (refusal === null) items.push(item)
+    else item.reject(refusal)
+  }
+  if (items.length === 0) return
   const creates = items.map(({ create }) => create)
   try {
     for (;;) {

@@ -4,7 +4,7 @@
 // the page knows its session, and nothing in a context that is pinned to a session.
 import type { ZnodeClient } from '../client/api.ts'
 import { ownedNodes } from '../client/owned-nodes.ts'
-import { type CallKind, type WaitingCalls, waitingCalls } from '../client/waiting-calls.ts'
+import { type CallKind, refusalOfWrite, type WaitingCalls, waitingCalls } from '../client/waiting-calls.ts'
 import type { RecipeContext } from './context.ts'
 
 function busyCalls({ client, renewed }: RecipeContext): WaitingCalls | null {
@@ -36,6 +36,17 @@ export function inKnownSession<T>(
  */
 export function repeatable<T>(context: RecipeContext, work: () => Promise<T>, kind: CallKind = 'other'): Promise<T> {
   return busyCalls(context)?.repeat(work, kind) ?? work()
+}
+
+/**
+ * Wraps a write that waits behind others, and may get its turn only in the next session. It then
+ * rejects if the session of this call has ended with a hold (see `CallKind`).
+ */
+export function unlessRefused<T>({ client }: RecipeContext, write: () => Promise<T>): () => Promise<T> {
+  return () => {
+    const refusal = refusalOfWrite(client)
+    return refusal === null ? write() : Promise.reject(refusal)
+  }
 }
 
 /**

@@ -2,6 +2,7 @@ import { textOrEmpty } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
+import { unlessRefused } from './after-stop.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import { nonce, type RecipeContext } from './context.ts'
 import { dataOrNull, ensureNode } from './nodes.ts'
@@ -40,7 +41,7 @@ export class ExactlyOnceWriter {
    * outcome is unknown. Calls run one at a time.
    */
   commit(ops: readonly Op[], signal?: AbortSignal): Promise<Zxid> {
-    return this.#mutex.run(async () => {
+    const write = async (): Promise<Zxid> => {
       const { client, random } = this.#context
       const marks = idle.get(client) ?? []
       idle.set(client, marks)
@@ -50,7 +51,8 @@ export class ExactlyOnceWriter {
       } finally {
         marks.push(mark)
       }
-    }, signal)
+    }
+    return this.#mutex.run(unlessRefused(this.#context, write), signal)
   }
 }
 

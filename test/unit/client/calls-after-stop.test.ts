@@ -707,6 +707,40 @@ describe('a write of a woken page', () => {
     expect(text(await tabs.until(other.getData('/n')))).toBe('next holder')
   })
 
+  describe.each<[string, () => Promise<() => Promise<unknown>>]>([
+    ['counter.add', async () => () => keeper.counter('n').add(1)],
+    [
+      'plainQueue.put',
+      async (items = plain()) =>
+        () =>
+          items.put('a'),
+    ],
+    [
+      'cell.delete',
+      async (one = cell()) =>
+        () =>
+          one.delete(0),
+    ],
+  ])('that has waited behind another %s since before the stop', (_, prepare) => {
+    async function laterOutcomes(): Promise<string[]> {
+      const write = await prepare()
+      page.freeze()
+      const writes = [write(), write(), write()].map(codeOf)
+      await tabs.pass(LONG, 500)
+      page.thaw()
+      return (await tabs.until(Promise.all(writes))).slice(1)
+    }
+
+    test('is refused if the page held a lock', async () => {
+      await tabs.until(keeper.locks.acquire('x'))
+      expect(await laterOutcomes()).toEqual(['SessionExpired', 'SessionExpired'])
+    })
+
+    test('runs in the next session otherwise', async () => {
+      expect(await laterOutcomes()).toEqual(['resolved', 'resolved'])
+    })
+  })
+
   test('is refused if it releases its lock only after waking', async () => {
     const hold = await tabs.until(keeper.locks.acquire('x', { lossPolicy: 'lost' }))
     const [written] = await afterStop(LONG, () => Promise.all([codeOf(keeper.create('/w')), hold.release()]))
