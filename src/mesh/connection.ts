@@ -61,6 +61,8 @@ export interface ConnectionEvents<C = Channels> {
    * route.
    */
   readonly onclose: (reason: string, again?: boolean) => void
+  /** Returns true if no signal of the other side has arrived since the attempt began. */
+  readonly isSilent?: () => boolean
 }
 
 export type OpenConnection = (
@@ -95,8 +97,6 @@ export const STEPS_MAX = 256
 
 /** The close reason if no network path to the other side was found, or the path was lost. */
 export const FAILED = 'the connection failed'
-/** The close reason if a relayed attempt has timed out. */
-export const UNANSWERED = 'it gave no answer through the signaling server'
 export const NO_WEBRTC = 'WebRTC is missing or turned off here'
 /** The reason if the other side has closed the connection on purpose. */
 export const CLOSED_BY_PEER = 'the other side closed it'

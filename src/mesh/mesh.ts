@@ -12,7 +12,6 @@ import {
   type MemberLink,
   type OpenMemberConnection,
   STEPS_MAX,
-  UNANSWERED,
 } from './connection.ts'
 import { Dialing, LATE, type MeshOrder } from './dialing.ts'
 import { Fingerprints } from './fingerprints.ts'
@@ -398,8 +397,7 @@ export class Mesh {
       if (!this.#dialing.current(peer, attempt)) return
       // A link that breaks is no news, because the other device may just have gone to sleep. If
       // that device is awake but unreachable, the next attempt reports it.
-      const seemsAsleep = link.opened || (reason === UNANSWERED && !this.#dialing.wasHeardDuring(peer, attempt))
-      const isNews = !again && !seemsAsleep && !this.#dialing.isExtra(peer, attempt)
+      const isNews = !again && !link.opened && !this.#dialing.isExtra(peer, attempt)
       this.#dialing.closed(peer, attempt, false, this.#options.now())
       if (isNews) this.#reportFailure(dial, reason)
       this.#closeConnection(peer, attempt)
@@ -427,6 +425,7 @@ export class Mesh {
         link.route = route
       },
       onclose: ended,
+      isSilent: () => !this.#dialing.wasHeardDuring(peer, attempt),
     }
     link.fingerprints = fingerprints
     link.connection = openConnection(initiator, servers, events, dial)

@@ -11,7 +11,6 @@ import {
   type OpenConnection,
   type OpenMemberConnection,
   refuse,
-  UNANSWERED,
 } from '../../mesh/connection.ts'
 import type { WorkerEnds } from '../../mesh/transfer-channels.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
@@ -35,6 +34,8 @@ const SERVER_RETURNS_WITHIN = 30_000
 const RETRY_DIRECT = [30_000, 300_000] as const
 /** The maximum number of members about which something is remembered. */
 const PEERS_MAX = 256
+/** The close reason if a relayed attempt has timed out. */
+const UNANSWERED = 'it gave no answer through the signaling server'
 
 type Events = ConnectionEvents<WorkerEnds>
 type Dial = Parameters<OpenMemberConnection>[3]
@@ -265,9 +266,11 @@ export class MemberConnections {
     events.onchannels(ends)
     events.onroute?.('relayed')
     const ended = (reason: string): void => {
-      // `again` suppresses the notice: WebRTC remains to be tried, or the failure was already
-      // reported.
-      const again = attempt.state === 'connecting' && (failed() || this.#webRtc !== null)
+      // The silence of a sleeping member is not recorded, because it would hide a later failure.
+      const seemsAsleep = this.#webRtc === null && reason === UNANSWERED && events.isSilent?.() === true
+      // `again` suppresses the notice: the member sleeps, the failure was already reported, or
+      // WebRTC remains to be tried.
+      const again = attempt.state === 'connecting' && (seemsAsleep || failed() || this.#webRtc !== null)
       if (this.#end(attempt)) events.onclose(reason, again)
     }
     const relayed: ServerLink = new ServerLink({

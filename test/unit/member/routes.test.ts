@@ -250,3 +250,14 @@ test('without WebRTC, an unanswered relay is reported only if the member has sen
   awake.pass(10_000)
   expect(awake.seen.notices).toEqual(['LinkFailed'])
 })
+
+test('without WebRTC, a member that wakes and cannot be reached is reported once', async () => {
+  const { pass, announce, seen } = await dialer({ hasWebRtc: false })
+  pass(30_000)
+  expect(seen.notices).toEqual([])
+  for (let second = 0; second < 120; second++) {
+    announce()
+    pass(1000)
+  }
+  expect(seen.notices).toEqual(['LinkFailed'])
+})
