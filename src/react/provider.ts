@@ -90,8 +90,8 @@ function openerOf(key: string, { invitation, group, ...options }: Options, lates
       onNotice: (notice) => {
         onNotice(notice)
         const hasListener = notify(key, 'onNotice', notice)
-        // Warn in the console, as `Keeper.open` does when it has no listener.
-        if (!hasListener && isOpening) console.warn(`tabkeeper: ${notice.message}`)
+        // Warn in the console, as `Keeper.open` and `Keeper.openGroup` do without a listener.
+        if (!hasListener && (isOpening || notice.code === 'UnclaimedLink')) console.warn(`tabkeeper: ${notice.message}`)
       },
       onProgress: (progress) => void notify(key, 'onProgress', progress),
       onCopy: (copy) => void notify(key, 'onCopy', copy),

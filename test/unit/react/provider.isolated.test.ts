@@ -126,3 +126,22 @@ test('a keeper that failed to open is opened again for the next consumer', async
   await Promise.resolve()
   expect(keepers.find('flaky')).toBeUndefined()
 })
+
+test('without `onNotice`, a link that no group claims is reported in the console', async () => {
+  const stage = new Stage()
+  // Node has no address and no localStorage, so the test plays `openGroup`.
+  const openGroup = vi.spyOn(Keeper, 'openGroup').mockResolvedValue(await stage.keeper())
+  const warn = vi.spyOn(console, 'warn').mockReturnValue()
+  const root = createRoot(document.createElement('div'))
+  await act(async () => root.render(createElement(KeeperProvider, { group: 'diary', onInvitation: () => false })))
+  await stage.pass()
+  const onNotice = openGroup.mock.lastCall?.[0].onNotice
+  await act(async () => {
+    onNotice?.({ code: 'NoQuorum', message: 'This page waits.' })
+    onNotice?.({ code: 'UnclaimedLink', message: 'This page has a link.' })
+  })
+  expect(warn.mock.calls).toEqual([['tabkeeper: This page has a link.']])
+  await act(async () => root.unmount())
+  await stage.close()
+  vi.restoreAllMocks()
+})
