@@ -63,12 +63,15 @@ async function findsLeaver(builds: Builds): Promise<boolean> {
   return isFound
 }
 
-test.skipIf(!HAS_HISTORY)("a visitor gets an abandoned lock, and waits unless it and the server are today's", async () => {
-  const cases = RECENT_RELEASES.flatMap((release): (Builds & { isFound: boolean })[] => [
-    { server: release, leaver: 'today', visitor: 'today', isFound: true },
-    { server: 'today', leaver: 'today', visitor: release, isFound: true },
-    { server: 'today', leaver: release, visitor: 'today', isFound: false },
-  ])
-  // The cases run concurrently, because each mostly waits.
-  expect(await Promise.all(cases.map(async (one) => ({ ...one, isFound: await findsLeaver(one) })))).toEqual(cases)
-})
+test.skipIf(!HAS_HISTORY)(
+  "a visitor gets an abandoned lock, and waits unless it and the server are today's",
+  async () => {
+    const cases = RECENT_RELEASES.flatMap((release): (Builds & { isFound: boolean })[] => [
+      { server: release, leaver: 'today', visitor: 'today', isFound: true },
+      { server: 'today', leaver: 'today', visitor: release, isFound: true },
+      { server: 'today', leaver: release, visitor: 'today', isFound: false },
+    ])
+    // The cases run concurrently, because each mostly waits.
+    expect(await Promise.all(cases.map(async (one) => ({ ...one, isFound: await findsLeaver(one) })))).toEqual(cases)
+  },
+)
