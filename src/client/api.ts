@@ -236,11 +236,12 @@ export interface StateChange {
  *
  * **While `suspended`**, there is no connection, or this page's replica cannot reach a quorum.
  * Calls wait for the next connection. They reject with `SessionExpired` after at most a session
- * timeout, or with `Aborted` if their signal aborts. But if the page runs a replica, `exists`,
- * `getData`, `getChildren`, `multiRead` and `getAllChildrenNumber` without a watch are answered
- * immediately from its copy. That copy may be **stale**, because other replicas may have moved on,
- * but it is never older than what this session has already read. Such a read may overtake waiting
- * writes and watch events. A read of a node that not everyone may read waits for the connection.
+ * timeout (two for the write of a recipe or queue just after a sleep), or with `Aborted` if their
+ * signal aborts. But if the page runs a replica, `exists`, `getData`, `getChildren`, `multiRead`
+ * and `getAllChildrenNumber` without a watch are answered immediately from its copy. That copy may
+ * be **stale**, because other replicas may have moved on, but it is never older than what this
+ * session has already read. Such a read may overtake waiting writes and watch events. A read of a
+ * node that not everyone may read waits for the connection.
  *
  * **Errors.** Every method rejects with a {@link KeeperError}. Besides the codes that a method
  * lists, these are always possible: `ConnectionLoss`, `SessionExpired`, `Closed`, `Aborted`,

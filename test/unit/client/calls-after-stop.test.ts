@@ -722,7 +722,7 @@ describe('a write of a woken page', () => {
           one.delete(0),
     ],
   ])('that has waited behind another %s since before the stop', (_, prepare) => {
-    async function laterOutcomes(): Promise<string[]> {
+    async function laterOutcomes(): Promise<unknown[]> {
       const write = await prepare()
       page.freeze()
       const writes = [write(), write(), write()].map(codeOf)
