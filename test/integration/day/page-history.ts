@@ -22,7 +22,8 @@ export type Exemption =
 const BEGINS = /^(frozen|leaving|left|blocked|stopped|stopped alone|stopped as the only page)$/
 const ENDS = /^(resumed|restored|unblocked|continued)$/
 const ADVICE = /^(NoQuorum|Starting).*show that tab/
-const WRITES = /^(count|add|lock|acquire)$/
+/** The calls that may be refused after a lost hold. Lock requests never are. */
+const WRITES = /^(count|add)$/
 
 /** A time in which the page did not run. A time that has not come yet is infinite. */
 interface Absence {
