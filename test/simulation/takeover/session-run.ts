@@ -200,7 +200,10 @@ export class SessionRun {
     await this.#untilWritten(page)
     this.#hide(page)
     await this.#scene.until(random.pick([1, 100, 2000]))
-    this.#stop(page, isOnly)
+    // A replica that still follows a closed tab's adopted one gives up its role on waking.
+    const leads = page.tab.worker?.node?.replica?.peer.role.kind === 'leading'
+    if (isOnly && !leads) this.#scene.count('excused: the only page stopped during an adoption')
+    this.#stop(page, isOnly && leads)
     await this.#scene.until(random.int(SESSION_TIMEOUT, 100 * SESSION_TIMEOUT) / random.pick([1, 1, 50]))
     return page
   }
