@@ -278,7 +278,7 @@ for (const block of [1, 2, 3, 4]) example(`0.4 hosting.md ${block}`)
 example('0.6 hosting.md 3')
 example('0.7 hosting.md 4')
 // test/integration/package/tutorial.ts runs these.
-for (const block of [4, 5, 6, 8]) example(`0.7 tutorial.md ${block}`)
+for (const block of [4, 5, 6, 8, 11]) example(`0.7 tutorial.md ${block}`)
 // outbox.spec.ts runs this one.
 example('0.6 outbox.md 1')
 // offline.spec.ts runs this one.

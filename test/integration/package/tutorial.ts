@@ -16,9 +16,9 @@ const expect = hasty.configure({ timeout: 60_000 })
 /** The witness starts about 2 s after the invitation, and gets the vote a second later. */
 const VOTE_MOVES_MS = 8000
 
-/** The blocks of the tutorial of 0.7 that are the files of its first two steps. */
+/** The blocks of the tutorial of 0.7 that are the files of its first two steps, and Vite's config. */
 const RELEASED_STEPS = [
-  [2, 3, 4, 5, 6],
+  [2, 3, 4, 5, 6, 11],
   [8, 9],
 ]
 
