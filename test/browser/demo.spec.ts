@@ -53,7 +53,8 @@ test('opening the page is enough: a picture appears, others join, and all of it 
   // Three threads compute the picture, so its time depends on the idle cores.
   tag: ['@story', '@alone'],
 }, async ({ openPage }) => {
-  const page = await openDemo(openPage, '/')
+  // The page begins alone, and could finish a quicker picture before both hidden tabs have loaded.
+  const page = await openDemo(openPage, '/?samples=3')
   await complete(page)
   await expect.poll(async () => (await stateOf(page)).members).toBe(3)
   const { makers, leader } = await stateOf(page)
