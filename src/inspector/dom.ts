@@ -38,6 +38,7 @@ export class Rows<T> {
   readonly #keyOf: (item: T) => string
   readonly #make: (item: T) => Row<T>
   readonly #rows = new Map<string, Row<T>>()
+  #keys: readonly string[] = []
 
   constructor(list: HTMLElement, keyOf: (item: T) => string, make: (item: T) => Row<T>) {
     this.#list = list
@@ -45,8 +46,14 @@ export class Rows<T> {
     this.#make = make
   }
 
+  /** The keys of the rows, in the order in which they are shown. */
+  get keys(): readonly string[] {
+    return this.#keys
+  }
+
   show(items: readonly T[]): void {
-    const keys = new Set(items.map(this.#keyOf))
+    this.#keys = items.map(this.#keyOf)
+    const keys = new Set(this.#keys)
     for (const [key, { element }] of this.#rows) {
       if (keys.has(key)) continue
       element.remove()

@@ -87,7 +87,7 @@ export class QueuePanel {
   readonly #rows: Rows<TaskReport>
   /** The polling loop. `turn` switches it on or off, and `refresh` makes it poll immediately. */
   readonly #repeat: Repeat
-  /** The rows by task id, in the order in which they first appeared. */
+  /** The rows by task id. */
   readonly #tasks = new Map<string, TaskRow>()
   #group: Group = 'failed'
   /** True once the user has picked a group. */
@@ -109,9 +109,8 @@ export class QueuePanel {
       this.#list,
       ({ id }) => id,
       ({ id, name: task }) => {
-        const row = new TaskRow(this.#queue.handle(task, id), taskLabel(id, this.#jobIds), scene.readOnly, () =>
-          this.refresh(),
-        )
+        const label = (): string => taskLabel(id, this.#jobIds)
+        const row = new TaskRow(this.#queue.handle(task, id), label, scene.readOnly, () => this.refresh())
         this.#tasks.set(id, row)
         return row
       },
@@ -299,7 +298,7 @@ export class QueuePanel {
     if (group !== this.#group) return
     // Existing rows keep their order if the list is unsorted, or while the user works with one.
     const keepsOrder = !isSorted || [...this.#tasks.values()].some((row) => row.isInUse)
-    const before = keepsOrder ? [...this.#tasks.keys()].filter((id) => found.has(id)) : []
+    const before = keepsOrder ? this.#rows.keys.filter((id) => found.has(id)) : []
     for (const id of this.#tasks.keys()) if (!found.has(id)) this.#tasks.delete(id)
     const ids = new Set([...before, ...found.keys()])
     this.#rows.show([...ids].map((id) => found.get(id) as TaskReport))

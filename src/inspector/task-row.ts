@@ -17,6 +17,7 @@ export class TaskRow {
   readonly #state = h('span', { class: 'state' })
   readonly #reason = h('span', { class: 'reason' })
   readonly #head: HTMLButtonElement
+  readonly #label: () => string
   readonly #button: HTMLButtonElement
   /** The status line, with the outcome of the user's last action. */
   readonly #news = h('p', { class: 'note', role: 'status' })
@@ -33,11 +34,11 @@ export class TaskRow {
   #isActing = false
 
   /**
-   * `label` stands for the task's id. `changed` is called after the user has retried or cancelled
-   * the task.
+   * `label` returns the text that stands for the task's id, which changes once its job is known.
+   * `changed` is called after the user has retried or cancelled the task.
    */
-  constructor(task: TaskHandle<unknown>, label: string, readOnly: boolean, changed: () => void) {
-    setText(this.#id, label)
+  constructor(task: TaskHandle<unknown>, label: () => string, readOnly: boolean, changed: () => void) {
+    this.#label = label
     this.#task = task
     this.#changed = changed
     this.#head = h(
@@ -81,6 +82,7 @@ export class TaskRow {
     const { name, id, state, reason } = report
     this.element.dataset['state'] = state
     setText(this.#name, name)
+    setText(this.#id, this.#label())
     setText(this.#state, state)
     setText(this.#reason, reason === state ? '' : reason)
     const word = CAN_RETRY.includes(state) ? 'Retry' : 'Cancel'

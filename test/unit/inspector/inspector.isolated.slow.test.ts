@@ -39,6 +39,8 @@ const find = <T extends HTMLElement>(root: ParentNode, selector: string, text = 
     { timeout: 60_000 },
   )
 
+const labelsOf = (root: ShadowRoot) => [...root.querySelectorAll('.tasks .line code')].map((id) => id.textContent)
+
 test('a failed task shows why, and runs again when its button is pressed', async () => {
   const queue = keeper.queue('photos')
   let isBroken = true
@@ -89,8 +91,34 @@ test('a finished job counts as its items, which are listed by their numbers and 
   await find(root, '.jobs > li', '12 of 12 items done')
   await find(root, '.tasks > li[data-state="done"]')
   expect(root.querySelector('.groups [data-state="done"]')?.textContent).toBe('done 12')
-  const ids = [...root.querySelectorAll('.tasks .line code')].map((id) => id.textContent)
-  expect(ids).toEqual(numbers.map((number) => `item ${number} of holiday`))
+  expect(labelsOf(root)).toEqual(numbers.map((number) => `item ${number} of holiday`))
+})
+
+test('the rows of a sorted list stay in their places when the user expands one', async () => {
+  const queue = keeper.queue('photos')
+  for (const id of ['a', 'b', 'c', 'd']) await queue.add(id === 'c' ? 'b' : id, null, { id })
+  const root = await show({ view: 'queues' })
+  ;(await find(root, '.groups [data-state="done"]')).click()
+  const finish = async (name: string, count: number): Promise<void> => {
+    await queue.worker({ [name]: () => null })
+    await vi.waitFor(() => expect(labelsOf(root)).toHaveLength(count), 60_000)
+  }
+  await finish('b', 2)
+  await finish('a', 3)
+  expect(labelsOf(root)).toEqual(['a', 'b', 'c'])
+  root.querySelector<HTMLButtonElement>('.tasks .head')?.click()
+  await finish('d', 4)
+  expect(labelsOf(root)).toEqual(['a', 'b', 'c', 'd'])
+})
+
+test('a task that is listed before its job gets the name of its item later', async () => {
+  const queue = keeper.queue('photos')
+  await queue.add('resize', 'a.jpg', { id: 'a' })
+  const root = await show({ view: 'queues' })
+  await find(root, '.tasks > li[data-state="waiting"]')
+  await (await queue.map('resize', ['b.jpg'], { id: 'holiday' })).added
+  await find(root, '.jobs > li', '0 of 1 item done')
+  await vi.waitFor(() => expect(labelsOf(root)).toEqual(['a', 'item 0 of holiday']), 20_000)
 })
 
 test('a slow first read with outdated statistics does not hide the waiting tasks', async () => {
