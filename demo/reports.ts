@@ -3,7 +3,8 @@ import { compareZxids } from './zxid.ts'
 
 /**
  * Combines the members' reports, which are made at different moments, into one consistent view. A
- * report that is ahead of its leader's waits for the leader's next one.
+ * report that is ahead of its leader's waits for the leader's next one, and an entry counts as
+ * committed only once the reports of a majority have it.
  */
 export class Reports {
   readonly #newest = new Map<number, Status>()
@@ -28,7 +29,12 @@ export class Reports {
   }
 
   of(replica: number): Status | null {
-    return this.#shown.get(replica) ?? null
+    const status = this.#shown.get(replica)
+    if (status === undefined) return null
+    // A voter without a report, such as a server, may have stored the entry.
+    const ends = status.voters.map((voter) => this.#shown.get(voter)?.stored ?? status.committed)
+    const ofMajority = ends.sort((a, b) => compareZxids(b, a))[Math.floor(ends.length / 2)] ?? status.committed
+    return compareZxids(ofMajority, status.committed) < 0 ? { ...status, committed: ofMajority } : status
   }
 
   /** The report of the latest epoch, if possible one that knows a leader. */

@@ -44,6 +44,22 @@ test('a report does not wait for a leader that it has lost, or that is gone', ()
   expect(publish(reports, report(2, '1:10'))).toEqual([undefined, '1:10'])
 })
 
+test('an entry is not shown as committed before a majority is shown to have stored it', () => {
+  const reports = new Reports()
+  publish(reports, report(1, '1:229'), report(2, '1:222'), report(3, '1:220'))
+  expect(reports.of(1)).toMatchObject({ stored: '1:229', committed: '1:222' })
+  publish(reports, report(3, '1:229'))
+  expect([1, 2, 3].map((replica) => reports.of(replica)?.committed)).toEqual(['1:229', '1:222', '1:229'])
+})
+
+test('a voter without a report, such as a server, may have stored any entry', () => {
+  const reports = new Reports()
+  publish(reports, report(1, '1:229'), report(2, '1:222'))
+  expect(reports.of(1)?.committed).toBe('1:229')
+  publish(reports, report(1, '1:230', { voters: [9] }))
+  expect(reports.of(1)?.committed).toBe('1:230')
+})
+
 test('logs share their columns, and show which entries are committed, stored and missing', () => {
   const log = { stored: '2:11', committed: '2:9' }
   const newest = newestOf([{ stored: '1:500', committed: '1:500' }, log, { stored: '2:12', committed: '2:9' }])
