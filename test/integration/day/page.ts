@@ -331,11 +331,12 @@ export function application({ library, olderLibrary, options, linksNeedMainThrea
       knowsLinkAt = (await isLinked()) ? Date.now() + 250 : Number.POSITIVE_INFINITY
     },
     /** `isOnly` is true if no other page is open, or will be before this one continues. */
-    async willBeStopped(isOnly = false): Promise<void> {
+    async willBeStopped(isOnly = false): Promise<'visible' | 'ready'> {
       // A browser stops only a page that knows that it is hidden.
-      while (!document.hidden) await new Promise((resolve) => document.addEventListener('visibilitychange', resolve))
+      if (!document.hidden) return 'visible'
       const isAlone = !options.signaling && !(Date.now() >= knowsLinkAt && (await isLinked()))
       stop(!isAlone ? 'stopped' : isOnly ? 'stopped as the only page' : 'stopped alone')
+      return 'ready'
     },
     /** `at` is when the process continued. */
     wasStopped: (at?: number): void => wake('continued', at),

@@ -28,11 +28,16 @@ export class Suspension {
   /** `isOnly` is true if no other page is open, or will be before this one continues. */
   stopAfter(ms: number, { isOnly = false } = {}): void {
     this.#cancelled = new AbortController()
+    const { signal } = this.#cancelled
     const stop = async (): Promise<boolean> => {
-      await this.#tab.run(`window.day?.willBeStopped(${isOnly})`)
+      // The page may not know yet that it is hidden, or a closed tab has just uncovered it.
+      while ((await this.#tab.run(`window.day?.willBeStopped(${isOnly})`)) === 'visible') {
+        await sleep(EVENT_MS)
+        if (signal.aborted) return false
+      }
       return process.kill(this.#pid, 'SIGSTOP')
     }
-    this.#stopping = sleep(ms, null, { signal: this.#cancelled.signal }).then(stop, () => false)
+    this.#stopping = sleep(ms, null, { signal }).then(stop, () => false)
   }
 
   /** Shows the tab. If it is stopped, that event is waiting when its process continues. */
