@@ -53,14 +53,16 @@ import { bootstrapApplication } from '@angular/platform-browser'
 import { Observable } from 'rxjs'
 import '../main.js'
 
-const subscribe = (show: (value: unknown) => void): (() => void) => {
-  show('shown')
-  return () => undefined
+const store = {
+  subscribe(show: (value: unknown) => void): () => void {
+    show('shown')
+    return () => undefined
+  },
 }
 
 @Component({ selector: 'app-root', template: '<p>{{ value() }}</p>' })
 class App {
-  value = ${ofGuide(/^\| Angular \| `(.*)` \|$/m)}
+  value = ${ofGuide(/`(toSignal\(.*?)`/)}
 }
 bootstrapApplication(App, { providers: [provideZonelessChangeDetection()] })
 `,
