@@ -91,13 +91,22 @@ export function valueStore<T>(
   }
   const statusSubscribers = new Set<() => void>()
 
+  let reported: Error | null = null
+  /** A later change clears the error, so it is reported as soon as it appears. */
+  const reportFailure = (): void => {
+    const { error } = source.state
+    if (error === null || error === reported) return
+    reported = error
+    if (statusSubscribers.size === 0) void Promise.reject(error)
+  }
+
   const write = (change: (current: unknown) => T): void => {
     // The source keeps running until the write has settled, even without a subscriber.
     const [shared, release] = source.hold()
-    void shared.write(change).then(() => {
-      release()
-      if (statusSubscribers.size === 0 && shared.state.error !== null) throw shared.state.error
-    })
+    const written = shared.write(change)
+    // Each write needs a listener of its own, because a source counts equal ones once.
+    const [, stopReporting] = source.hold(() => reportFailure())
+    void written.then(release).then(stopReporting)
   }
 
   return {

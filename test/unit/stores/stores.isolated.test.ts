@@ -159,6 +159,25 @@ test('a failed write that no subscriber of the status sees is an unhandled rejec
   expect(errors).toMatchObject([{ code: 'TooLarge' }])
 })
 
+test('a failed write is reported once, although a later change clears the error', async () => {
+  const store = valueStore(a, '/big', '')
+  const errors = await escaping('unhandledRejection', async () => {
+    record(store)
+    await tabs.pass(100)
+    store.set('x'.repeat(2 ** 21))
+    store.set('queued')
+    // This change is made while the queued one is being written.
+    const create = a.create.bind(a)
+    vi.spyOn(a, 'create').mockImplementation((path, data, options) => {
+      if (data === '"queued"') store.set('last')
+      return create(path, data, options)
+    })
+    await tabs.pass(200)
+  })
+  expect(errors).toMatchObject([{ code: 'TooLarge' }])
+  expect(await stored('/big')).toBe('"last"')
+})
+
 test('a subscriber that throws does not stop the others', async () => {
   const store = valueStore(a, '/n', 0)
   const errors = await escaping('uncaughtException', async () => {
