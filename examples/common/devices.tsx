@@ -21,6 +21,21 @@ interface Device {
   readonly isOwn?: boolean
 }
 
+/**
+ * Returns whether the signaling server has the vote, which it gets with the first invitation.
+ * COMPAT(0.8): its groups do not record their invitations.
+ */
+function useVotesAtServer(keeper: Keeper): boolean {
+  const [votes, setVotes] = useState(false)
+  useEffect(() => {
+    keeper
+      .inspect()
+      .then(({ voters, devices }) => setVotes(voters.some((id) => devices?.[id]?.includes('signaling server'))))
+      .catch(console.warn)
+  }, [keeper])
+  return votes
+}
+
 /** Returns the id of this browser, once it is known. */
 export function useDeviceId(keeper: Keeper): string | undefined {
   const [id, setId] = useState<string>()
@@ -73,7 +88,8 @@ export function Devices({ keeper, devices, totals, isWorking, setWorking }: Prop
   // A device that is away is in no list, so the group remembers that it has invited one.
   const [hasInvited, setInvited] = useValue('/has-invited', false)
   const rows = rowsOf(devices, guests, totals, words.doing)
-  const hasOthers = hasInvited || offer !== undefined || rows.length > 1 || links.length > 0
+  const votesAtServer = useVotesAtServer(keeper)
+  const hasOthers = hasInvited || votesAtServer || offer !== undefined || rows.length > 1 || links.length > 0
   const addDevice = async () => {
     await show(await keeper.invitation({ page }), `This link gives access to all your ${words.files}`)
     setInvited(true)
