@@ -115,9 +115,14 @@ const silenceLimit = (peer: Peer): number => peer.options.timing.silence * Math.
 const patienceFor = (peer: Peer, silence: number): number =>
   Math.min(SILENCE_PATIENCE_MAX, (SILENCE_MARGIN * silence) / peer.options.timing.silence)
 
-/** Ends the role after a timeout, and lengthens the timeouts of the next role. */
-export function giveUpWaiting(peer: Peer, reason: string, orders: Order[]): void {
-  peer.patience = Math.min(PATIENCE_MAX, peer.patience * PATIENCE_GROWTH * (0.9 + nextRandom(peer) / 5))
+/**
+ * Ends the role after a timeout, and lengthens the timeouts of the next role, up to the factor
+ * `most`. A silence raises the factor only as far as its own timeout uses it. More would only
+ * prolong the wait for a leader that freezes during the synchronization.
+ */
+function giveUpWaiting(peer: Peer, reason: string, orders: Order[], most = PATIENCE_MAX): void {
+  const grown = peer.patience * PATIENCE_GROWTH * (0.9 + nextRandom(peer) / 5)
+  peer.patience = Math.max(peer.patience, Math.min(most, grown))
   stepDown(peer, reason, orders)
 }
 
@@ -150,7 +155,10 @@ function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
     // give up on it after the silence timeout, which is shorter than `timing.establish`.
     if (asksRelay(peer, role) && peer.now - role.progressAt > silenceLimit(peer))
       return stepDown(peer, 'the relay does not answer', orders)
-    if (peer.now - role.progressAt > timing.establish * peer.patience) {
+    // The same holds for a relay that has made an offer. It may be the only one in reach, so this
+    // timeout keeps growing until it suits the link.
+    const timeout = role.tookOffer && role.phase === 'discovery' ? timing.silence : timing.establish
+    if (peer.now - role.progressAt > timeout * peer.patience) {
       giveUpWaiting(peer, 'no synchronization in time', orders)
     }
     return
@@ -160,7 +168,7 @@ function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
   // `takeOver` ends this role if the leader has given this replica the only vote and fallen silent.
   if (takeOver(peer, role, orders)) return
   const silent = peer.now - role.heardAt
-  if (silent > silenceLimit(peer)) return giveUpWaiting(peer, 'the leader is silent', orders)
+  if (silent > silenceLimit(peer)) return giveUpWaiting(peer, 'the leader is silent', orders, SILENCE_PATIENCE_MAX)
   adaptPatience(peer, role, silent)
   // Report live client sessions, ping this replica's own observers, and leave a relay if the leader
   // has asked for that.
@@ -237,7 +245,7 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
   const linked = (id: ReplicaId): boolean => id === peer.options.id || countingLearner(role, id) !== undefined
   if (!hasQuorum(config, linked)) stepDown(peer, 'no quorum in reach', orders)
   else if (mayBeRetransmitting(peer, role, silent)) adaptPatience(peer, role, silent)
-  else giveUpWaiting(peer, 'no quorum in reach', orders)
+  else giveUpWaiting(peer, 'no quorum in reach', orders, SILENCE_PATIENCE_MAX)
 }
 
 /**

@@ -245,4 +245,5 @@ export function takeOffer(peer: Peer, role: Looking, orders: Order[]): void {
   if (chosen === undefined) return
   mark(orders, insists ? 'insists-below' : 'offer-taken')
   startFollowing(peer, chosen, orders, insists)
+  if (peer.role.kind === 'following') peer.role.tookOffer = true
 }

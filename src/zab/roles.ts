@@ -105,6 +105,7 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
     epoch: 0,
     staged: null,
     heardAt: peer.now,
+    tookOffer: false,
     progressAt: peer.now,
     patienceReviewedAt: peer.now,
     silentFor: 0,
