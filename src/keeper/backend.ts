@@ -53,6 +53,8 @@ export interface Backend {
   readonly clock: Clock
   /** The notice to emit if the page waits long for a session. */
   readonly lateNotice: LateNotice
+  /** True while the wait is probably an ordinary change of leader, which delays `lateNotice`. */
+  readonly expectsLeader?: boolean
   /** The error that ended this backend, or null while it runs. */
   readonly failure: KeeperError | null
   /** The store for the files of tasks. Absent if this page cannot store files. */

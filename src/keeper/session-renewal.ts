@@ -3,12 +3,28 @@
 // reporting slow connections, and closing keepers that the application has replaced.
 import { swallow } from '../base/debug.ts'
 import { NO_SESSION, sessionToHex } from '../base/ids.ts'
+import type { Clock } from '../client/clock.ts'
 import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
 import type { CheckedOptions } from './options.ts'
 
 /** How long a page waits for a session before a notice reports the reason, in milliseconds. */
 export const LATE_MS = 3000
+/** How often a delayed notice is reconsidered, in milliseconds. */
+const RECHECK_MS = 250
+
+/**
+ * Calls `report` after `LATE_MS`, or later if the backend still expects a leader then. Returns a
+ * function that cancels the call.
+ */
+export function afterLongWait(clock: Clock, backend: Pick<Backend, 'expectsLeader'>, report: () => void): () => void {
+  const check = (): void => {
+    if (backend.expectsLeader) cancel = clock.after(RECHECK_MS, check)
+    else report()
+  }
+  let cancel = clock.after(LATE_MS, check)
+  return () => cancel()
+}
 
 /** The `Sessions` of this page's keepers that have lost a session, by server and ensemble. */
 const renewed = new Map<string, Set<Sessions>>()
@@ -47,7 +63,8 @@ export function attendSessions(
     cancelNotice()
     if (state === 'lost') renewed.set(key, (renewed.get(key) ?? new Set()).add(sessions))
     else if (state === 'closed') renewed.get(key)?.delete(sessions)
-    else if (state === 'connecting') cancelNotice = backend.clock.after(LATE_MS, () => notice(backend.lateNotice))
+    else if (state === 'connecting')
+      cancelNotice = afterLongWait(backend.clock, backend, () => notice(backend.lateNotice))
     else if (state === 'connected' && sessionId !== sessions.client.sessionId) {
       sessionId = sessions.client.sessionId
       // Do not wait for the lock, which a frozen tab may be holding. Even without the lock, the

@@ -120,6 +120,9 @@ export class ReopeningTab {
   get lateNotice(): LateNotice {
     return this.#tab.lateNotice
   }
+  get expectsLeader(): boolean {
+    return this.#tab.vote?.expectsLeader === true
+  }
   get failure(): KeeperError | null {
     return this.#failure ?? this.#tab.failure
   }

@@ -33,6 +33,13 @@ const WAITS_FOR_VOTE = {
   failed: 'cannot write to its disk. Writes resume when it can',
 } as const
 
+/**
+ * How long a change of leader may take without a notice, in milliseconds. A replica that has lost
+ * its leader waits equally long before it emits `NoQuorum`.
+ */
+const LEADER_WITHIN_MS = 5000
+/** The steps that a page passes in an ordinary change of leader. */
+const ORDINARY_STEPS: readonly Step['name'][] = ['connecting', 'held', 'electing', 'done']
 /** The delay before a download is first reported, and between reports, in milliseconds. */
 const PROGRESS_EVERY_MS = 2000
 /** The longest wait for the vote to move to a signaling server, in milliseconds. */
@@ -87,6 +94,10 @@ export class PageVote {
   #noQuorum: Wait | null = null
   /** The messages emitted during the current wait, so that retries do not repeat them. */
   readonly #told = new Set<string>()
+  /** True once the replica has had a leader. */
+  #hasServed = false
+  /** When `expectsLeader` ends, by `performance.now()`. */
+  #leaderDueAt = performance.now() + LEADER_WITHIN_MS
   /** When the download started or was last reported. Null if none is running. */
   #progressAt: number | null = null
   /** True if `moved` has timed out, for example because the server's store is nearly full. */
@@ -138,12 +149,23 @@ export class PageVote {
   }
 
   /**
+   * True while the wait is probably an ordinary change of leader, which needs no notice: a
+   * reachable server has the vote, and the replica has only just started or lost its leader.
+   */
+  get expectsLeader(): boolean {
+    const isOrdinary = ORDINARY_STEPS.includes(this.#currentStep.name) && !this.#isLost
+    return isOrdinary && this.#neededWitness !== null && performance.now() < this.#leaderDueAt
+  }
+
+  /**
    * Handles the replica's notice that the voter `peer`, or several voters, are missing. That notice
    * may advise `recover`. So a different notice is emitted instead while a signaling server may
    * still have the vote or newer data.
    */
   noQuorum(message: string, peer?: ReplicaId): void {
     this.#noQuorum = { code: 'NoQuorum', message, ...(peer === undefined ? {} : { peer }) }
+    // A replica that has lost its leader has already waited for the next one.
+    if (this.#hasServed) this.#leaderDueAt = 0
     this.#tell(this.#wait)
   }
 
@@ -188,6 +210,8 @@ export class PageVote {
    * after `noQuorum` or `late` has been called.
    */
   #reached(step: Step | null, now: number): void {
+    if (step === null) this.#hasServed = true
+    else if (this.#step === null && this.#hasServed) this.#leaderDueAt = performance.now() + LEADER_WITHIN_MS
     this.#step = step
     if (step?.name === 'downloading') {
       this.#progressAt ??= now
@@ -201,12 +225,22 @@ export class PageVote {
     } else if (this.#noQuorum !== null || step.name === 'downloading' || step.name === 'damaged') this.#tell(this.#wait)
   }
 
+  get #currentStep(): Step {
+    return this.#step ?? { name: this.#servers.keepers.length > 0 ? 'connecting' : 'unreachable' }
+  }
+
+  /** The witness for which the page waits. Null if it waits for another voter. */
+  get #neededWitness(): ReplicaId | null {
+    const peer = this.#noQuorum?.peer ?? this.#voter
+    return peer !== null && isWitness(this.#ensemble, peer) ? peer : null
+  }
+
   /**
    * The best explanation of the current wait. Null if there is none, or if `vote.lost` has already
    * reported that the vote is lost.
    */
   get #wait(): Wait | null {
-    const step = this.#step ?? { name: this.#servers.keepers.length > 0 ? 'connecting' : 'unreachable' }
+    const step = this.#currentStep
     const name = this.#name
     if (this.#isLost) return null
     if (step.name === 'damaged') return { code: 'NoQuorum', message: `${name} ${DAMAGED}` }
@@ -214,8 +248,8 @@ export class PageVote {
       const progress = `${megabytes(Math.min(step.bytes, step.total))} of at most ${megabytes(step.total)} MB`
       return { code: 'Starting', message: `${name} has newer data, and this page is downloading it: ${progress}.` }
     }
-    const peer = this.#noQuorum?.peer ?? this.#voter ?? undefined
-    if (peer !== undefined && isWitness(this.#ensemble, peer)) {
+    const peer = this.#neededWitness
+    if (peer !== null) {
       const refused = step.name === 'unreachable' && this.#servers.status.find((one) => one.refused)?.refused
       const why = refused ? `refuses this page: ${refused}` : WAITS_FOR_VOTE[step.name]
       const message = `${name} has the only vote, and ${why}. Until then this page only reads.`
@@ -226,7 +260,7 @@ export class PageVote {
   }
 
   #tell(wait: Wait | null): void {
-    if (wait === null || this.#told.has(wait.message)) return
+    if (wait === null || this.expectsLeader || this.#told.has(wait.message)) return
     this.#told.add(wait.message)
     this.#notice(wait)
   }

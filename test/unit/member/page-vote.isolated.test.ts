@@ -1,8 +1,11 @@
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { witnessId } from '../../../src/base/witness-id.ts'
+import { afterLongWait } from '../../../src/keeper/session-renewal.ts'
 import { PageVote } from '../../../src/member/server-log/page-vote.ts'
+import type { Step } from '../../../src/member/server-log/replicator.ts'
 import type { VotingReplica } from '../../../src/member/server-log/server-vote.ts'
+import { pageClock } from '../../../src/tab/page/clock.ts'
 
 const ensemble = 'e'.repeat(32) as EnsembleId
 const witness = witnessId(ensemble, 1)
@@ -13,12 +16,16 @@ const stored = new Map<string, string>()
 beforeEach(() => {
   told.length = 0
   stored.clear()
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
   vi.stubGlobal('localStorage', {
     getItem: (name: string) => stored.get(name) ?? null,
     setItem: (name: string, value: string) => stored.set(name, value),
   })
 })
-afterEach(() => vi.unstubAllGlobals())
+afterEach(() => {
+  vi.unstubAllGlobals()
+  vi.useRealTimers()
+})
 
 const voteOf = (of: EnsembleId, keepers: readonly string[], keepVote = false): PageVote =>
   new PageVote(
@@ -46,6 +53,7 @@ test('the notice of a page that waits for the vote at a server names that server
 test('the notice names each step at which the page waits for the vote, once for each wait', () => {
   const pageVote = voteOf(ensemble, [url])
   pageVote.vote.reached({ name: 'connecting' }, 0)
+  vi.advanceTimersByTime(5000)
   expect(told).toEqual([])
   pageVote.noQuorum('', witness)
   for (const name of ['held', 'connecting', 'held', 'full', 'failed', 'damaged'] as const)
@@ -63,6 +71,84 @@ test('the notice names each step at which the page waits for the vote, once for 
   expect(told).toEqual([])
   pageVote.noQuorum('', witness)
   expect(told).toEqual([expect.stringContaining('another page writes')])
+})
+
+/** Reports this step on each tick of a replica that has no leader, for `ms` milliseconds. */
+function look(
+  { vote }: PageVote,
+  name: Exclude<Step['name'], 'downloading'>,
+  ms: number,
+  voter: ReplicaId | null = witness,
+): void {
+  for (let passed = 0; passed < ms; passed += 250) {
+    vote.reached({ name }, performance.now(), voter)
+    vi.advanceTimersByTime(250)
+  }
+}
+
+/** Starts the timer of a page that has no session. It adds `late` to `told`. */
+function opening(pageVote: PageVote): () => void {
+  const backend = {
+    get expectsLeader() {
+      return pageVote.expectsLeader
+    },
+  }
+  return afterLongWait(pageClock, backend, () => told.push('late'))
+}
+
+test.each(['connecting', 'held', 'electing', 'done'] as const)(
+  'a page that opens while its server is reachable emits no notice for 5 s, at the step %s',
+  (name) => {
+    const pageVote = voteOf(ensemble, [url])
+    opening(pageVote)
+    look(pageVote, name, 2500)
+    // A replica without links reports this early.
+    pageVote.noQuorum('', witness)
+    look(pageVote, name, 2250)
+    expect(told).toEqual([])
+    look(pageVote, name, 500)
+    expect(told).toEqual(['late', expect.stringContaining('has the only vote')])
+  },
+)
+
+test('a page whose leader falls asleep before it has a session counts the 5 s from then', () => {
+  const pageVote = voteOf(ensemble, [url])
+  const cancel = opening(pageVote)
+  look(pageVote, 'held', 1250)
+  pageVote.vote.reached(null, performance.now(), witness)
+  vi.advanceTimersByTime(2000)
+  look(pageVote, 'held', 4750)
+  expect(told).toEqual([])
+  cancel()
+  look(pageVote, 'held', 1000)
+  expect(told).toEqual([])
+})
+
+test.each([
+  ['unreachable', witness],
+  ['full', witness],
+  ['failed', witness],
+  ['done', null],
+] as const)('the notices of an opening page are not delayed at the step %s with the witness %s', (name, voter) => {
+  const pageVote = voteOf(ensemble, name === 'unreachable' ? [] : [url])
+  opening(pageVote)
+  look(pageVote, name, 2500, voter)
+  pageVote.noQuorum(RECOVER, voter ?? page)
+  expect(told.splice(0)).toHaveLength(1)
+  look(pageVote, name, 250, voter)
+  expect(told).toEqual([])
+  look(pageVote, name, 250, voter)
+  expect(told).toEqual(['late'])
+})
+
+test('a delayed notice is emitted as soon as the server is unreachable', () => {
+  const pageVote = voteOf(ensemble, [url])
+  opening(pageVote)
+  look(pageVote, 'held', 2500)
+  pageVote.noQuorum('', witness)
+  look(pageVote, 'held', 1000)
+  look(pageVote, 'unreachable', 250)
+  expect(told).toEqual([expect.stringContaining('cannot reach it'), 'late'])
 })
 
 test('a download is reported with its progress every two seconds', () => {
@@ -113,8 +199,6 @@ test('a page is notified once when its server stops storing writes, with the rea
 })
 
 test('the wait for the vote ends when a server votes, is skipped if it cannot move, and times out once', async () => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
-  onTestFinished(() => void vi.useRealTimers())
   const invited = 'd'.repeat(32) as EnsembleId
   /** Returns the milliseconds for which `moved` waits, if a server votes after `votesAfter`. */
   const waitOf = async (pageVote: PageVote, votesAfter = Number.POSITIVE_INFINITY): Promise<number> => {
