@@ -109,6 +109,8 @@ export class Dialing {
   #since = 0
   /** The members to which links are needed for other purposes than Zab, such as files. */
   #neededAlso: ReadonlySet<ReplicaId> = new Set()
+  /** The observers that follow this member. */
+  #observers: ReadonlySet<ReplicaId> = new Set()
 
   /** `random` returns random numbers in [0, 1). */
   constructor(self: ReplicaId, random: () => number) {
@@ -189,6 +191,14 @@ export class Dialing {
   /** Sets the members to which links are needed in addition to those that Zab needs. */
   needAlso(peers: readonly ReplicaId[]): void {
     this.#neededAlso = new Set(peers)
+  }
+
+  /**
+   * Sets the observers that follow this member. Their links stay open, because an observer also
+   * follows over a link that this member has opened for itself. They are not redialed.
+   */
+  relaying(observers: readonly ReplicaId[]): void {
+    this.#observers = new Set(observers)
   }
 
   get #observes(): boolean {
@@ -396,7 +406,8 @@ export class Dialing {
     // closes a link to another observer only if it wanted that link itself (see `#wanted`).
     const closesUnneeded = this.#observes && this.#status?.serving === true && this.#steady(this.#since, now)
     for (const [id, peer] of this.#peers) {
-      const mayClose = closesUnneeded && !needed.has(id) && (votes(peer.stands) || this.#wanted(id, peer))
+      const isUsed = needed.has(id) || this.#observers.has(id)
+      const mayClose = closesUnneeded && !isUsed && (votes(peer.stands) || this.#wanted(id, peer))
       for (const link of peer.links) {
         const isLate = isPending(link) && now - link.since >= DIALING.connectWithin
         const isUnneeded = !isPending(link) && mayClose && this.#steady(link.since, now)

@@ -110,6 +110,11 @@ export class Mesh {
     this.ticked()
   }
 
+  /** Sets the observers that follow this member, so that their links stay open. */
+  relaying(observers: readonly ReplicaId[]): void {
+    this.#dialing.relaying(observers)
+  }
+
   /** Reports that the replica has finished the handshake over the link of this attempt. */
   linkOpened(peer: ReplicaId, attempt: number): void {
     this.#carryOut(this.#dialing.opened(peer, attempt, this.#options.now()))

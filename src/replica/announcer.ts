@@ -30,6 +30,8 @@ const NONE: { readonly parent: ReplicaId | null; readonly wantedBy: ReplicaId | 
   relays: false,
 }
 
+const NO_LEARNERS: ReadonlyMap<ReplicaId, unknown> = new Map()
+
 /** Computes `StateChange.serverVotes`. `config` is the newest configuration in the log. */
 function hasVotingServer(peer: Peer, config: Config | null): boolean {
   if (config === null) return false
@@ -50,6 +52,7 @@ export class Announcer {
     readonly config: Config | null
     readonly leads: boolean
   } | null = null
+  #observers: readonly ReplicaId[] = []
 
   constructor(listener: ReplicaListener) {
     this.#listener = listener
@@ -60,6 +63,7 @@ export class Announcer {
    * requests, and `leads` if it does so as the leader.
    */
   announce(peer: Peer, role: State['role'], leader: State['leader'], serving: boolean, leads: boolean): void {
+    this.#announceObservers(peer)
     const config = configOf(peer.history)
     const { acceptedEpoch: accepted, currentEpoch: current } = peer
     const announced = this.#announced
@@ -110,5 +114,13 @@ export class Announcer {
     if (leads === (announced?.leads ?? false)) return
     if (leads) this.#listener.leading()
     else this.#listener.notLeading()
+  }
+
+  /** The observers are not in the state, whose every change is an event for the application. */
+  #announceObservers({ role }: Peer): void {
+    const learners = role.kind === 'following' ? role.relay.learners : NO_LEARNERS
+    if (learners.size === this.#observers.length && this.#observers.every((id) => learners.has(id))) return
+    this.#observers = [...learners.keys()]
+    this.#listener.relaying?.(this.#observers)
   }
 }

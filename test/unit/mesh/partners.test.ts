@@ -161,6 +161,22 @@ describe('dialling by role', () => {
     expect(closed).toEqual([])
   })
 
+  it.each([LOW, HIGH])('a relay keeps a link that it wanted itself while the observer %i follows over it', (peer) => {
+    const leader = id(5)
+    const mesh = observer()
+    // A newcomer that knows no voter links to another observer.
+    const [order] = mesh.announced(peer, 1, 0, { stands: 'observes' })
+    const attempt = order?.kind === 'dial' ? order.attempt : 7
+    mesh.stepArrived(peer, 1, attempt, 100)
+    mesh.opened(peer, attempt, 200)
+    mesh.statusChanged(me({ serving: true, leader, parent: leader, relays: true }), 300)
+    const closed = (now: number) => mesh.ticked(now).filter(({ kind }) => kind === 'close')
+    mesh.relaying([peer])
+    expect(closed(300 + DIALING.steady)).toEqual([])
+    mesh.relaying([])
+    expect(closed(550 + DIALING.steady)).toMatchObject([{ peer, reason: 'not needed' }])
+  })
+
   it('only some observers with spare capacity announce it immediately, and full ones rarely answer a newcomer', () => {
     const mesh = new Dialing(SELF, () => 0.5)
     mesh.statusChanged(me(), 0)

@@ -144,6 +144,15 @@ test('the shortest sessions survive behind four relays, and their reports cost n
   expect(pongs?.mock.calls.length).toBeLessThanOrEqual((pings?.mock.calls.length ?? 0) + 2)
 })
 
+test('a relay reports its observers once for each change', async () => {
+  const { time, tabs } = await row(2)
+  await time.advance(2000)
+  expect(tabs.map(({ relayed }) => relayed)).toEqual([[], [[3]], []])
+  tabs[2]?.links[0]?.close('by the test')
+  await time.advance(2000)
+  expect(tabs[1]?.relayed).toEqual([[3], []])
+})
+
 test('sessions are reported although no ping comes', async () => {
   const { time, observer } = await leaderAndObserver()
   await during(time, observer.client().create('/mine'))

@@ -24,6 +24,8 @@ export class Tab {
   readonly notices: string[] = []
   /** The progress of snapshots that the replica receives. */
   readonly progress: SnapshotProgress[] = []
+  /** Each report of the observers that follow this replica. */
+  readonly relayed: (readonly ReplicaId[])[] = []
   readonly links: ByteChannel[] = []
   replica: Replica
   ended = false
@@ -62,6 +64,7 @@ export class Tab {
         changed: () => undefined,
         leading: () => undefined,
         notLeading: () => undefined,
+        relaying: (observers) => void this.relayed.push(observers),
         notice: (code, message) => void this.notices.push(`${code}: ${message}`),
         progress: (snapshot) => void this.progress.push(snapshot),
         ended: () => {
