@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../integration/day/page.ts'
 import { judge } from '../integration/day/people/checks.ts'
-import { type Disturbance, History } from '../integration/day/people/history.ts'
+import { type Disturbance, followersOf, History } from '../integration/day/people/history.ts'
 import { KINDS, plan } from '../integration/day/people/plan.ts'
 
 const LIMITS = { sessionTimeout: 10_000, waitLimit: 1000 }
@@ -37,6 +37,7 @@ const away = (kind: Disturbance['kind'], person: string | null, from: number, to
   kind,
   person,
   stopsGroup: false,
+  relaysTo: [],
   from: 1000 * from,
   inEffect: 1000 * from,
   to: 1000 * to,
@@ -44,6 +45,10 @@ const away = (kind: Disturbance['kind'], person: string | null, from: number, to
 const leaderSleeps = (from: number, to: number): Disturbance => ({
   ...away('sleep', 'Cem', from, to),
   stopsGroup: true,
+})
+const relaySleeps = (from: number, to: number, follower: string): Disturbance => ({
+  ...away('sleep', 'Cem', from, to),
+  relaysTo: [follower],
 })
 const restart = (from: number, to: number): Disturbance => ({ ...away('restart', null, from, to), stopsGroup: true })
 
@@ -101,12 +106,17 @@ describe('a long wait', () => {
   test.each([
     ['leader was lost', leaderSleeps(20, 40)],
     ['server restarted', restart(20, 21)],
+    ['relay was lost', relaySleeps(20, 40, 'Ann')],
     ['away or reconnecting', away('sleep', 'Ann', 15, 20)],
   ])('is explained for 5 s by "%s", but not after the page has written again', (cause, disturbance) => {
     expect(verdict([disturbance], call(ANN, 'add', 20, 25))).toEqual(excuses(cause))
     expect(verdict([disturbance], call(ANN, 'add', 20, 26.1))).toMatchObject(breaks('long wait'))
     const written = call(ANN, 'count', 21, 22)
     expect(verdict([disturbance], written, call(ANN, 'add', 22, 24))).toMatchObject(breaks('long wait'))
+  })
+
+  test("is not explained by the loss of another page's relay", () => {
+    expect(verdict([relaySleeps(20, 40, 'Bob')], call(ANN, 'add', 20, 23))).toMatchObject(breaks('long wait'))
   })
 
   test('is explained for 5 s by the opening of its page', () => {
@@ -178,6 +188,7 @@ test("a hold may abort only during its own page's absence", () => {
 test.each([
   ['LinkFailed: x', 'error'],
   ['NoQuorum: x', 'note'],
+  ['Starting: x', 'note'],
 ] as const)('the notice "%s" is excused by an outage, but not by a closed lid', (text, kind) => {
   const notice = note(ANN, 23, text, kind)
   expect(verdict([away('offline', 'Ann', 20, 30)], notice)).toEqual(excuses('offline'))
@@ -185,6 +196,32 @@ test.each([
   expect(verdict([restart(10, 11)], notice)).toMatchObject(breaks('each notice'))
   expect(verdict([leaderSleeps(20, 30)], notice)).toMatchObject(breaks('each notice'))
   expect(verdict([away('sleep', 'Ann', 10, 22)], notice)).toMatchObject(breaks('each notice'))
+})
+
+test('a page that is not back yet may emit NoQuorum after 5 s, if several pauses have added up', () => {
+  const asleep = away('sleep', 'Ann', 10, 20)
+  const both = [asleep, leaderSleeps(21, 30), leaderSleeps(24, 30)]
+  const notice = note(ANN, 25.5, 'NoQuorum: x')
+  expect(verdict(both, notice)).toEqual(excuses('added up'))
+  expect(verdict(both, note(ANN, 24.9, 'NoQuorum: x'))).toMatchObject(breaks('each notice'))
+  expect(verdict(both, call(ANN, 'count', 23, 23.5), notice)).toMatchObject(breaks('each notice'))
+  expect(verdict(both, note(BOB, 25.5, 'NoQuorum: x'))).toMatchObject(breaks('each notice'))
+  expect(verdict([asleep, leaderSleeps(21, 30)], notice)).toMatchObject(breaks('each notice'))
+})
+
+test('the followers of a relay are the pages below it', () => {
+  const places = new Map([
+    ['Dia', { replica: 4, parent: 3 }],
+    ['Cem', { replica: 3, parent: 2 }],
+    ['Bob', { replica: 2, parent: 1 }],
+    ['Ann', { replica: 1, parent: null }],
+  ])
+  expect(['Bob', 'Cem', 'Dia', 'Eve'].map((name) => followersOf(name, places))).toEqual([
+    ['Cem', 'Dia'],
+    ['Dia'],
+    [],
+    [],
+  ])
 })
 
 test('no outage excuses an error', () => {

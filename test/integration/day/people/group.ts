@@ -3,7 +3,8 @@
 // Otherwise the pauses would add up, and no bound on a single one could be checked.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { within } from '../../engines/trail.ts'
-import type { Disturbance } from './history.ts'
+import type { Place } from './board.ts'
+import { type Disturbance, followersOf } from './history.ts'
 import type { Person } from './person.ts'
 import type { Action } from './plan.ts'
 
@@ -149,11 +150,15 @@ export class Group {
   async #begin(person: Person, kind: Disturbance['kind'], cause: Cause): Promise<Disturbance> {
     await person.collect()
     const role = kind === 'restart' ? 'server' : await person.run('board.role()')
+    const stopsGroup = role !== 'following' && role !== 'observing'
+    const relaysTo = stopsGroup ? [] : followersOf(person.name, await this.#places())
     this.#log(`${kind} of ${kind === 'restart' ? 'the server' : `${person.name}, who is ${role}`}`)
+    if (relaysTo.length > 0) this.#log(`${person.name} relays to ${relaysTo.join(', ')}`)
     const disturbance: Disturbance = {
       kind,
       person: kind === 'restart' ? null : person.name,
-      stopsGroup: role !== 'following' && role !== 'observing',
+      stopsGroup,
+      relaysTo,
       from: Date.now(),
       inEffect: Number.POSITIVE_INFINITY,
       to: Number.POSITIVE_INFINITY,
@@ -163,6 +168,19 @@ export class Group {
     await cause()
     disturbance.inEffect = Date.now()
     return disturbance
+  }
+
+  /** Asks everybody who is not away whom their page follows. */
+  async #places(): Promise<Map<string, Place>> {
+    const away = this.disturbances.filter(({ to }) => to === Number.POSITIVE_INFINITY).map(({ person }) => person)
+    const places = new Map<string, Place>()
+    const ask = async (person: Person): Promise<void> => {
+      // The script fails in a page that is still loading, which follows nobody.
+      const place = await person.run('board.place()').catch(() => undefined)
+      if (place !== undefined) places.set(person.name, place as Place)
+    }
+    await Promise.all(this.#people.filter(({ name }) => !away.includes(name)).map(ask))
+    return places
   }
 
   async #lastFor(ms: number, disturbance: Disturbance): Promise<void> {

@@ -2,6 +2,7 @@
 // browsers run on one machine, so their times can be compared.
 import { groupBy } from '../checks.ts'
 import type { Answer, Entry } from '../page.ts'
+import type { Place } from './board.ts'
 
 export interface Disturbance {
   /** `leave` includes a reload. With `leaveLast`, nobody stays who could end the session. */
@@ -10,6 +11,8 @@ export interface Disturbance {
   readonly person: string | null
   /** True if the group loses its leader or the signaling server. */
   readonly stopsGroup: boolean
+  /** The people whose pages receive the writes through this person's, even indirectly. */
+  readonly relaysTo: readonly string[]
   /** The disturbance has taken effect between `from` and `inEffect`. */
   readonly from: number
   inEffect: number
@@ -24,6 +27,14 @@ export const NO_ANSWER = 'no answer'
 
 /** A page's name begins with its person's. */
 export const personOf = (page: string): string => page.slice(0, page.indexOf('-'))
+
+/** Returns the people whose pages follow this person's page, even indirectly. */
+export function followersOf(person: string, places: ReadonlyMap<string, Place>): string[] {
+  const found = new Set([person])
+  for (const above of found)
+    for (const [name, { parent }] of places) if (parent === places.get(above)?.replica) found.add(name)
+  return [...found].slice(1)
+}
 
 /** True for an increment that was made at `since` or later, and has succeeded. */
 export const isWriteSince = (entry: Entry, since: number): boolean =>

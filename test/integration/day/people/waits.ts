@@ -17,6 +17,7 @@ const RETRY_MS = 750
 export type Cause =
   | 'the leader was lost'
   | 'the server restarted'
+  | "the page's relay was lost"
   | 'the page was opening'
   | 'the page was away or reconnecting'
   | 'others had the lock first'
@@ -70,6 +71,9 @@ function pauses(history: History, { page, since, at }: Call): Span[] {
       .flatMap(({ kind, from, inEffect }) =>
         span(kind === 'restart' ? 'the server restarted' : 'the leader was lost', from, inEffect, inEffect + PAUSE_MS),
       ),
+    ...history.disturbances
+      .filter(({ relaysTo, from }) => relaysTo.includes(personOf(page)) && from >= opened)
+      .flatMap(({ from, inEffect }) => span("the page's relay was lost", from, inEffect, inEffect + PAUSE_MS)),
   ]
 }
 
