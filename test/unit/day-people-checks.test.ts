@@ -198,15 +198,15 @@ test.each([
   expect(verdict([away('sleep', 'Ann', 10, 22)], notice)).toMatchObject(breaks('each notice'))
 })
 
-test('a page that is not back yet may emit NoQuorum after 5 s, if several pauses have added up', () => {
+test('a page that is not back yet may emit NoQuorum after 5 s, if it has met a pause of the group', () => {
   const asleep = away('sleep', 'Ann', 10, 20)
-  const both = [asleep, leaderSleeps(21, 30), leaderSleeps(24, 30)]
+  const both = [asleep, leaderSleeps(22, 30)]
   const notice = note(ANN, 25.5, 'NoQuorum: x')
   expect(verdict(both, notice)).toEqual(excuses('added up'))
   expect(verdict(both, note(ANN, 24.9, 'NoQuorum: x'))).toMatchObject(breaks('each notice'))
   expect(verdict(both, call(ANN, 'count', 23, 23.5), notice)).toMatchObject(breaks('each notice'))
   expect(verdict(both, note(BOB, 25.5, 'NoQuorum: x'))).toMatchObject(breaks('each notice'))
-  expect(verdict([asleep, leaderSleeps(21, 30)], notice)).toMatchObject(breaks('each notice'))
+  expect(verdict([asleep, leaderSleeps(9, 30)], notice)).toMatchObject(breaks('each notice'))
 })
 
 test('the followers of a relay are the pages below it', () => {

@@ -63,6 +63,28 @@ test('the leading device is closed while the server has the vote: the other one 
   expect(await childrenOf(other, '/')).toEqual(expect.arrayContaining(['last', 'next']))
 })
 
+test('a device that opens while an unreachable one leads emits NoQuorum only when a new leader is overdue', async () => {
+  // Without relayed links and WebRTC, the devices reach only the server.
+  const server = await Server.startStoring({ linkBytesPerSecond: 0 })
+  const [laptop, phone] = [await Device.at(server), await Device.at(server)]
+  const ann = await laptop.open()
+  await ann.invitation()
+  await expect.poll(() => isVoteAtServer(ann)).toBe(true)
+  await ann.close()
+  await (await phone.open()).close()
+  await laptop.open()
+
+  const began = performance.now()
+  const waits: { readonly message: string; readonly after: number }[] = []
+  openAlone(phone, {
+    onNotice: ({ code, message }) => {
+      if (code === 'NoQuorum' || code === 'Starting') waits.push({ message, after: performance.now() - began })
+    },
+  })
+  await expect.poll(() => waits[0]?.message).toContain('another page writes with it')
+  expect(waits[0]?.after).toBeGreaterThanOrEqual(5000)
+})
+
 test('the folder of a server without a vote is lost, or restored: nothing waits, and the devices fill it', async () => {
   const server = await Server.startStoring()
   const devices = [await Device.at(server, { webRtc: true }), await Device.at(server, { webRtc: true })] as const

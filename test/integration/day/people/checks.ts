@@ -74,19 +74,19 @@ function noticeOf(entry: Entry): string | undefined {
 }
 
 /**
- * True if the page has been opening or returning for longer than one pause may last, and several
- * pauses of the group fell into that time. The day spaces pauses only for those who are present.
+ * True if a pause of the group has prolonged the page's opening or return beyond the time after
+ * which the guide allows a notice. The day spaces the pauses only for those who are present.
  */
-function hasMetSeveralPauses(history: History, { page, at }: Entry): boolean {
+function havePausesAddedUp(history: History, { page, at }: Entry): boolean {
   const returns = history.absencesOf(page).map(({ to }) => to)
   const since = Math.max(history.openedAt(page), ...returns.filter((to) => to <= at))
-  const pauses = history.disturbances.filter(
+  const hasMetPause = history.disturbances.some(
     ({ stopsGroup, from, inEffect }) => stopsGroup && from < at && inEffect + PAUSE_MS > since,
   )
-  return at - since > PAUSE_MS && at <= history.recoveredAt(page, since) && pauses.length > 1
+  return at - since > PAUSE_MS && at <= history.recoveredAt(page, since) && hasMetPause
 }
 
-/** A single closed lid is no cause, neither the page's own nor a colleague's. */
+/** A closed lid alone is no cause, neither the page's own nor a colleague's. */
 function causeOfNotice(history: History, entry: Entry, waitLimit: number): string | undefined {
   const { page, at } = entry
   const code = noticeOf(entry)
@@ -95,7 +95,7 @@ function causeOfNotice(history: History, entry: Entry, waitLimit: number): strin
     at >= from && at <= Math.min(to + PAUSE_MS, history.recoveredAt(page, to))
   if (history.absencesOf(page).some((one) => one.kind === 'offline' && explains(one))) return 'the page was offline'
   if (history.disturbances.some((one) => one.kind === 'restart' && explains(one))) return 'the server restarted'
-  if (code !== 'LinkFailed' && hasMetSeveralPauses(history, entry)) return 'several pauses added up to over 5 s'
+  if (code !== 'LinkFailed' && havePausesAddedUp(history, entry)) return 'pauses added up to over 5 s'
   // A day that accepts longer waits than the guide states must accept the notice that reports one.
   return code === 'NoQuorum' && waitLimit > PAUSE_MS ? 'the wait limit is raised' : undefined
 }
