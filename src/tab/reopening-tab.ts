@@ -32,6 +32,8 @@ export interface StartTerms {
   readonly ensemble: EnsembleId | null
   /** If true, the start rejects with `NoNode` if this browser no longer has the ensemble's data. */
   readonly mustBeStored: boolean
+  /** See `StartOptions.continuesWait`. */
+  readonly continuesWait: boolean
 }
 
 interface ReopeningParts {
@@ -302,7 +304,8 @@ export class ReopeningTab {
       await this.#starting
       await last?.left
       cancelled.throwIfAborted()
-      tab = await this.#parts.start({ cancelled, ensemble: isFirst ? null : this.ensembleId, mustBeStored })
+      const ensemble = isFirst ? null : this.ensembleId
+      tab = await this.#parts.start({ cancelled, ensemble, mustBeStored, continuesWait: last?.endedInWait === true })
     } catch (cause) {
       if (cancelled.aborted) return
       // `open` rejects with the first start's error as it is.

@@ -51,6 +51,8 @@ export class Tab {
   oncaughtup: (() => void) | null = null
   /** True if the replica had data at its start, or has caught up from a server log since. */
   holdsData: boolean
+  /** True if the replica has ended because it found no leader, and a better log was free. */
+  endedInWait = false
   /** The page's latest session. The next Tab takes it over, with its lock if that is still held. */
   session: HeldSession | null = null
   /**
@@ -450,6 +452,7 @@ export class Tab {
         this.holdsData = true
         return this.oncaughtup?.()
       case 'otherLogNeeded':
+        this.endedInWait = event.isWaiting === true
         return this.restart({ kind: event.kind, error: new KeeperError('Closed', 'its log was replaced') })
       case 'ended': {
         if (event.error === null || this.#why !== null) return

@@ -29,6 +29,8 @@ export interface AdoptionParts {
   readonly hello: Hello
   /** The replica of this worker's own page. */
   readonly main: Replica
+  /** See `StartOptions.continuesWait`. */
+  readonly continuesWait?: boolean | undefined
   readonly locks: Pick<LockManager, 'query'>
   now(): number
   /**
@@ -114,6 +116,12 @@ const HANDOVER_MS = 1000
  * general notice, so that an application which shows the latest notice shows this one.
  */
 const REPORT_AFTER_MS = 6000
+/**
+ * A wait that the page's previous worker began counts as this many milliseconds, however long it
+ * was. So the new worker adopts the freed logs immediately, but has time to hear the running tabs
+ * before it reports a silent one.
+ */
+const EARLIER_WAIT_MS = 3000
 const SILENT_TAB = 'This page waits for another tab of this browser, which may be frozen: show that tab, or close it.'
 
 /** Returns the replica whose log has the newest configuration. */
@@ -142,10 +150,12 @@ export class Adoption {
   #state: Pick<StateChange, 'serving' | 'electorate' | 'joint'> | null = null
   /** Since when the page's own replica cannot serve requests, or null while it can. */
   #unservedSince: number | null
-  /** The value of `#unservedSince` when a silent tab was last reported. */
-  #reportedWait: number | null = null
+  /** Null until a silent tab is reported in this wait. */
+  #reported: { readonly isAfterGeneral: boolean } | null = null
   /** What `newerVoters` has found in this wait, and which logs had owners then. */
   #surveyed: { readonly owned: string; readonly voters: readonly ReplicaId[] } | null = null
+  /** The latest call of `newerVoters`. */
+  #survey: Promise<readonly ReplicaId[] | null> = Promise.resolve(null)
   #adoptedAt = 0
   /** This page adopts nothing until this time, as long as it is linked to one of `#successors`. */
   #pausedUntil = 0
@@ -162,14 +172,16 @@ export class Adoption {
 
   constructor(parts: AdoptionParts) {
     this.#parts = parts
-    this.#unservedSince = parts.now()
+    this.#unservedSince = parts.now() - (parts.continuesWait ? EARLIER_WAIT_MS : 0)
   }
 
   /** Must be called whenever the state of the page's own replica changes. */
   changed(state: Pick<StateChange, 'serving' | 'electorate' | 'joint'>): void {
     this.#state = state
     this.#unservedSince = state.serving ? null : (this.#unservedSince ?? this.#parts.now())
-    if (state.serving) this.#surveyed = null
+    if (!state.serving) return
+    this.#surveyed = null
+    this.#reported = null
   }
 
   /** Adopts, links and ends replicas as needed. Must be called regularly. */
@@ -199,6 +211,11 @@ export class Adoption {
     }
   }
 
+  /** Resolves when this worker has read the free logs, if it is reading them. Never rejects. */
+  async untilSurveyed(): Promise<void> {
+    await this.#survey.catch(swallow())
+  }
+
   async close(): Promise<void> {
     this.#closed = true
     for (const { replica } of [...this.#adopted.values()]) await replica.close()
@@ -206,21 +223,23 @@ export class Adoption {
   }
 
   /**
-   * Reports once per wait that a silent tab has a vote, or that storage does not answer. A tab that
-   * was stopped inside a transaction blocks its log.
+   * Reports that a silent tab has a vote, or that storage does not answer. A tab that was stopped
+   * inside a transaction blocks its log. The report is repeated only if the core's general notice
+   * has followed it.
    */
   async #reportSilentTab(now: number): Promise<void> {
     const { hello, main, locks } = this.#parts
     const since = this.#unservedSince
-    if (now - (since ?? now) < REPORT_AFTER_MS || since === this.#reportedWait) return
+    const isAfterGeneral = main.peer.noQuorumReported
+    if (now - (since ?? now) < REPORT_AFTER_MS || this.#reported?.isAfterGeneral === isAfterGeneral) return
     const isBlocked = this.#pending !== null && this.#pending.deadline - now < this.#storageTimeout - TIMES.adoptAfter
     const { held = [] } = await locks.query()
     const electorate = this.#state?.electorate ?? []
     const hasVote = silentWorkers(held, hello.ensemble, main.peer).some(([, replicas]) =>
       replicas.some((id) => electorate.length === 0 || electorate.includes(id)),
     )
-    if (main.peer.role.kind !== 'looking' || !(hasVote || isBlocked)) return
-    this.#reportedWait = since
+    if (since !== this.#unservedSince || main.peer.role.kind !== 'looking' || !(hasVote || isBlocked)) return
+    this.#reported = { isAfterGeneral }
     this.#parts.notice(SILENT_TAB)
   }
 
@@ -285,7 +304,8 @@ export class Adoption {
       .sort()
       .join()
     if (this.#surveyed?.owned === owned) return this.#surveyed.voters
-    const voters = await this.#inTime(() => newerVoters(configZxid(main.peer.history)))
+    this.#survey = this.#inTime(() => newerVoters(configZxid(main.peer.history)))
+    const voters = await this.#survey
     if (voters !== null) this.#surveyed = { owned, voters }
     return voters ?? []
   }

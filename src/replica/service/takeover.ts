@@ -1,3 +1,4 @@
+import { debug } from '../../base/debug.ts'
 import { TIMES } from '../../base/limits.ts'
 import type { Eviction } from '../../storage/eviction.ts'
 import type { OfferedLog } from '../../storage/revocable.ts'
@@ -9,6 +10,8 @@ export interface TakeoverParts extends Eviction {
   /** The core of the page's own replica. */
   readonly peer: Readonly<Peer>
   now(): number
+  /** See `Adoption.untilSurveyed`. */
+  untilSurveyed(): Promise<void>
   /** Ends the page's replica without a goodbye, so that the page starts a new one. */
   restart(): void
 }
@@ -37,13 +40,16 @@ export class Takeover {
   /** Must be called regularly. */
   async look(): Promise<void> {
     if (this.#state !== 'idle' || !this.#isNeeded) return
-    const { offeredLogs, evict, restart } = this.#parts
+    const { offeredLogs, untilSurveyed, evict, restart } = this.#parts
     this.#state = 'looking'
     try {
       const logs = await offeredLogs()
       const verdicts = await Promise.all(logs.map((log) => this.#isAbandoned(log)))
       const abandoned = logs.filter((_, at) => verdicts[at])
-      if (abandoned.length > 0 && this.#isNeeded && (await evict(abandoned))) restart()
+      if (abandoned.length === 0) return
+      // The survey holds the lock that an eviction needs, and is often due at the same time.
+      await untilSurveyed()
+      if (this.#isNeeded && (await evict(abandoned))) restart()
     } finally {
       if (this.#state === 'looking') this.#state = 'idle'
     }
@@ -67,6 +73,7 @@ export class Takeover {
     const { now, isSilent, isBlocked } = this.#parts
     if (now() < (this.#blockedUntil.get(log.offer) ?? 0) || !(await isSilent(log)) || !this.#isNeeded) return false
     if (!(await isBlocked(log))) return true
+    debug?.('role', `an unfinished transaction blocks the log of ${log.identity.replica}`)
     this.#blockedUntil.set(log.offer, now() + BLOCKED_PAUSE_MS)
     return false
   }

@@ -39,6 +39,8 @@ export interface Tab {
   readonly isOlder: boolean
   isHidden: boolean
   isStopped: boolean
+  /** True if its last worker has ended to get a better log. */
+  continuesWait?: boolean
   /** Null while the tab is closed, or between two workers. */
   worker: TabWorker | null
 }

@@ -158,7 +158,7 @@ export class TabWorker implements Client {
     this.node = node
     const main = node.replica as Replica
     const adoption = this.#adoption(node, main)
-    const takeover = offer === null ? null : this.#takeover(node, main)
+    const takeover = offer === null ? null : this.#takeover(node, main, adoption)
     const siblings = new SiblingWatcher(this.locks, ENSEMBLE, disk.replica, {
       died: (holder) =>
         holder.kind === 'replica' ? main.peerGone(holder.replica, 'died') : this.page?.sessionFreed(holder.session),
@@ -172,7 +172,7 @@ export class TabWorker implements Client {
     })
   }
 
-  #takeover(node: Node, main: Replica): Takeover {
+  #takeover(node: Node, main: Replica, adoption: Adoption): Takeover {
     const scene = this.#scene
     return new Takeover({
       peer: main.peer,
@@ -186,12 +186,18 @@ export class TabWorker implements Client {
         return isMissed || owner()?.frozen === true
       },
       isBlocked: async () => false,
+      untilSurveyed: () => adoption.untilSurveyed(),
       evict: (logs) => evictOwners(this.locks, NAME, logs),
       restart: () => {
         scene.count('evicted')
-        void main.abandon()
+        this.#restart(main)
       },
     })
+  }
+
+  #restart(main: Replica): void {
+    this.tab.continuesWait = true
+    void main.abandon()
   }
 
   #adoption(node: Node, main: Replica): Adoption {
@@ -200,7 +206,10 @@ export class TabWorker implements Client {
     const platform = node.platform()
     const isFree = ({ replica }: DiskState): boolean =>
       !this.#scene.workers.some((one) => locks.heldBy(one).some((name) => name.endsWith(`:${replica}:claim`)))
+    const { continuesWait } = this.tab
+    this.tab.continuesWait = false
     return new Adoption({
+      continuesWait,
       hello: ownHello(disk, browser),
       main,
       locks: this.locks,
@@ -230,7 +239,7 @@ export class TabWorker implements Client {
         this.#scene.count('adopted')
         return replica
       },
-      restart: () => void main.abandon(),
+      restart: () => this.#restart(main),
       leading: () => undefined,
       notLeading: () => undefined,
       notice: () => undefined,

@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import { TIMES } from '../../../src/base/limits.ts'
+import { Takeover } from '../../../src/replica/service/takeover.ts'
 import { configOf } from '../../../src/zab/history.ts'
 import { allVoters, die, LastTab, threeDead } from './one-browser.ts'
 import { link, linkAll, Tab } from './tabs.ts'
@@ -155,6 +156,83 @@ test('the vote of a frozen tab is left alone, and adopted when that tab has died
   await time.until(() => last.adopted.has(2))
   await during(time, last.client().create('/after'))
   expect(last.adopted.has(1)).toBe(false)
+})
+
+test.each([
+  ['a new wait', false, []],
+  ['a wait that an earlier worker began', true, [SHOW_OR_CLOSE]],
+])('a frozen tab is reported once in %s', async (_, continuesWait, early) => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks, new Set(), { continuesWait })
+  last.frozen.add(1).add(2)
+  // A further takeover may still succeed within this time.
+  await time.advance(2500)
+  expect(last.notices).toEqual([])
+  await time.advance(2000)
+  expect(last.notices).toEqual(early)
+  await time.advance(10_000)
+  expect([last.notices, last.noticesBeforeGeneral]).toEqual([[SHOW_OR_CLOSE], 0])
+})
+
+test('an early report of a frozen tab is repeated after the general notice', async () => {
+  const time = new VirtualTime()
+  const tabs = await allVoters(time, 5)
+  die(...tabs)
+  const disks = tabs.map(({ disk }) => disk)
+  const last = new LastTab(time, 3, disks, new Set(), { continuesWait: true })
+  // The link to the adopted replica 2 delays the general notice.
+  last.frozen.add(1).add(4).add(5)
+  await time.advance(10_000)
+  expect([last.notices, last.noticesBeforeGeneral]).toEqual([[SHOW_OR_CLOSE, SHOW_OR_CLOSE], 1])
+})
+
+test('a later wait of the worker that continued one has the full time before its report', async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks, new Set(), { continuesWait: true })
+  last.reportsState = false
+  last.frozen.add(1).add(2)
+  for (const serving of [true, false]) last.adoption.changed({ serving, electorate: [], joint: false })
+  await time.advance(4500)
+  expect(last.notices).toEqual([])
+  await time.advance(3000)
+  expect(last.notices).toEqual([SHOW_OR_CLOSE])
+})
+
+test('a worker that continues a wait adopts a free vote immediately, although another tab is alive', async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks, new Set(), { continuesWait: true })
+  last.frozen.add(1)
+  await time.advance(TIMES.adoptAfter / 2)
+  expect([...last.adopted.keys()]).toEqual([2])
+  await during(time, last.client().create('/after'))
+})
+
+test('an eviction waits for the survey of its own worker, which holds the lock that it needs', async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  last.frozen.add(1).add(2)
+  let endSurvey = (): void => undefined
+  let isTurnFree = false
+  last.surveyDelay = new Promise((resolve) => {
+    endSurvey = resolve
+  })
+  await time.until(() => last.surveys === 1)
+  const restart = vi.fn()
+  const looking = new Takeover({
+    peer: last.replica.peer,
+    now: () => time.now(),
+    offeredLogs: async () => [{ identity: disks[0] as Tab['disk'], offer: 'its offer' }],
+    isSilent: async () => true,
+    isBlocked: async () => false,
+    untilSurveyed: () => last.adoption.untilSurveyed(),
+    evict: async () => isTurnFree,
+    restart,
+  }).look()
+  await time.advance(100)
+  isTurnFree = true
+  endSurvey()
+  await looking
+  expect(restart).toHaveBeenCalledOnce()
 })
 
 test('an evicted tab is reported while its open log keeps a tab of 0.7 from using the vote', async () => {

@@ -52,18 +52,28 @@ export class LastTab {
   reportsState = true
   /** Claims wait for this promise. */
   delay: Promise<void> = Promise.resolve()
+  /** Reading the free logs waits for this promise. */
+  surveyDelay: Promise<void> = Promise.resolve()
   /** How long a claim then takes to read the log, in milliseconds. */
   readingTime = 0
   /** The adopted replica that has the task dispatcher. */
   dispatching: Replica | null = null
   readonly notices: string[] = []
+  /** How many of `notices` preceded the core's general one, or null if there was none. */
+  noticesBeforeGeneral: number | null = null
   /** How often the free logs were read, and how often the page was asked to restart. */
   surveys = 0
   restarts = 0
   readonly #time: VirtualTime
 
   /** `held`: the identities that workers of this browser run. */
-  constructor(time: VirtualTime, id: number, disks: readonly MemoryDisk[], held = new Set<number>()) {
+  constructor(
+    time: VirtualTime,
+    id: number,
+    disks: readonly MemoryDisk[],
+    held = new Set<number>(),
+    { continuesWait = false } = {},
+  ) {
     this.#time = time
     const diskOf = (of: number): MemoryDisk => {
       const disk = disks.find(({ replica }) => replica === of)
@@ -93,13 +103,16 @@ export class LastTab {
         },
         leading: () => undefined,
         notLeading: () => undefined,
-        notice: () => undefined,
+        notice: () => {
+          this.noticesBeforeGeneral = this.notices.length
+        },
         ended: () => undefined,
       },
     })
     this.adoption = new Adoption({
       hello: helloOf(this.id, recovered.incarnation, this.browser),
       main: this.replica,
+      continuesWait,
       locks: {
         query: async () => ({
           held: [...this.frozen].map((replica) => {
@@ -145,6 +158,7 @@ export class LastTab {
       storedReplicas: async () => disks.map(({ replica }) => replica).filter((one) => !this.elsewhere.has(one)),
       newerVoters: async (known) => {
         this.surveys += 1
+        await this.surveyDelay
         const free = disks.filter(({ replica }) => ![this.frozen, held, this.elsewhere].some((set) => set.has(replica)))
         const configs = free.flatMap(({ entries }) =>
           entries.filter(({ kind, zxid }) => kind === 'config' && zxid > known),

@@ -104,6 +104,16 @@ test('an error of the first start rejects `open`, without a retry or a notice', 
   expect([parts.start.mock.calls.length, parts.notice.mock.calls.length]).toEqual([1, 0])
 })
 
+test.each([true, false])('the next worker learns whether the last one ended in a wait: %s', async (endedInWait) => {
+  stubPage()
+  const first = Object.assign(visit('first', Promise.resolve()).tab, { endedInWait })
+  const next = vi.fn(async (_: StartTerms) => visit('second', Promise.resolve()).tab)
+  const backing = await reopening(first, next)
+  first.restart({ kind: 'otherLogNeeded', error: new KeeperError('Closed') })
+  expect(await backing.connect()).toBe('second')
+  expect(next.mock.calls).toMatchObject([[{ continuesWait: endedInWait }]])
+})
+
 const EVENTS = [
   'freeze',
   'resume',
