@@ -232,8 +232,11 @@ export class User {
   async #blockHidden(): Promise<void> {
     await this.run('day.compete()')
     const busy = await this.#switchWithoutStop()
+    // The user may follow a notice meanwhile, after which the other hidden tabs are stopped.
+    this.#keptRunning = [busy]
     await Promise.all([busy.tab.run(`day.block(${this.#longAway})`), this.#read(this.#longAway)])
     await busy.tab.run('day.write()')
+    this.#keptRunning = []
     this.#stopSoon(busy)
   }
 
