@@ -116,6 +116,8 @@ const HANDOVER_MS = 1000
  * general notice, so that an application which shows the latest notice shows this one.
  */
 const REPORT_AFTER_MS = 6000
+/** Replaces that time once a takeover is known to be impossible. It leaves time for an adoption. */
+const REPORT_BLOCKED_AFTER_MS = 2 * TIMES.adoptAfter
 /**
  * A wait that the page's previous worker began counts as this many milliseconds, however long it
  * was. So the new worker adopts the freed logs immediately, but has time to hear the running tabs
@@ -191,7 +193,7 @@ export class Adoption {
     // The replicas that are already adopted must not wait for a slow claim of another one.
     if (!this.#closed) this.#linkAll()
     this.#startDispatcher(now)
-    this.#reportSilentTab(now).catch(swallow())
+    this.#reportSilentTab(now, REPORT_AFTER_MS).catch(swallow())
     if (this.#busy || this.#closed || this.#state === null) return
     this.#busy = true
     try {
@@ -211,6 +213,11 @@ export class Adoption {
     }
   }
 
+  /** Reports a silent voter early. Must be called regularly while a log blocks a takeover. */
+  reportBlocked(): void {
+    this.#reportSilentTab(this.#parts.now(), REPORT_BLOCKED_AFTER_MS).catch(swallow())
+  }
+
   /** Resolves when this worker has read the free logs, if it is reading them. Never rejects. */
   async untilSurveyed(): Promise<void> {
     await this.#survey.catch(swallow())
@@ -227,11 +234,10 @@ export class Adoption {
    * inside a transaction blocks its log. The report is repeated only if the core's general notice
    * has followed it.
    */
-  async #reportSilentTab(now: number): Promise<void> {
+  async #reportSilentTab(now: number, after: number): Promise<void> {
     const { hello, main, locks } = this.#parts
     const since = this.#unservedSince
-    const isAfterGeneral = main.peer.noQuorumReported
-    if (now - (since ?? now) < REPORT_AFTER_MS || this.#reported?.isAfterGeneral === isAfterGeneral) return
+    if (now - (since ?? now) < after || this.#reported?.isAfterGeneral) return
     const isBlocked = this.#pending !== null && this.#pending.deadline - now < this.#storageTimeout - TIMES.adoptAfter
     const { held = [] } = await locks.query()
     const electorate = this.#state?.electorate ?? []
@@ -239,6 +245,8 @@ export class Adoption {
       replicas.some((id) => electorate.length === 0 || electorate.includes(id)),
     )
     if (since !== this.#unservedSince || main.peer.role.kind !== 'looking' || !(hasVote || isBlocked)) return
+    const isAfterGeneral = main.peer.noQuorumReported
+    if (this.#reported?.isAfterGeneral === isAfterGeneral) return
     this.#reported = { isAfterGeneral }
     this.#parts.notice(SILENT_TAB)
   }

@@ -12,6 +12,8 @@ export interface TakeoverParts extends Eviction {
   now(): number
   /** See `Adoption.untilSurveyed`. */
   untilSurveyed(): Promise<void>
+  /** See `Adoption.reportBlocked`. */
+  reportBlocked(): void
   /** Ends the page's replica without a goodbye, so that the page starts a new one. */
   restart(): void
 }
@@ -40,13 +42,16 @@ export class Takeover {
   /** Must be called regularly. */
   async look(): Promise<void> {
     if (this.#state !== 'idle' || !this.#isNeeded) return
-    const { offeredLogs, untilSurveyed, evict, restart } = this.#parts
+    const { offeredLogs, untilSurveyed, reportBlocked, evict, restart } = this.#parts
     this.#state = 'looking'
     try {
       const logs = await offeredLogs()
       const verdicts = await Promise.all(logs.map((log) => this.#isAbandoned(log)))
       const abandoned = logs.filter((_, at) => verdicts[at])
-      if (abandoned.length === 0) return
+      if (abandoned.length === 0) {
+        if (logs.some((log) => this.#wasBlocked(log))) reportBlocked()
+        return
+      }
       // The survey holds the lock that an eviction needs, and is often due at the same time.
       await untilSurveyed()
       if (this.#isNeeded && (await evict(abandoned))) restart()
@@ -69,9 +74,13 @@ export class Takeover {
     return this.#state !== 'stopped' && !hasLeader && !visibility.hidden && !votesAtServer(configOf(history))
   }
 
+  #wasBlocked({ offer }: OfferedLog): boolean {
+    return this.#parts.now() < (this.#blockedUntil.get(offer) ?? 0)
+  }
+
   async #isAbandoned(log: OfferedLog): Promise<boolean> {
     const { now, isSilent, isBlocked } = this.#parts
-    if (now() < (this.#blockedUntil.get(log.offer) ?? 0) || !(await isSilent(log)) || !this.#isNeeded) return false
+    if (this.#wasBlocked(log) || !(await isSilent(log)) || !this.#isNeeded) return false
     if (!(await isBlocked(log))) return true
     debug?.('role', `an unfinished transaction blocks the log of ${log.identity.replica}`)
     this.#blockedUntil.set(log.offer, now() + BLOCKED_PAUSE_MS)

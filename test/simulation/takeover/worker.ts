@@ -187,6 +187,7 @@ export class TabWorker implements Client {
       },
       isBlocked: async () => false,
       untilSurveyed: () => adoption.untilSurveyed(),
+      reportBlocked: () => adoption.reportBlocked(),
       evict: (logs) => evictOwners(this.locks, NAME, logs),
       restart: () => {
         scene.count('evicted')

@@ -225,6 +225,7 @@ test('an eviction waits for the survey of its own worker, which holds the lock t
     isSilent: async () => true,
     isBlocked: async () => false,
     untilSurveyed: () => last.adoption.untilSurveyed(),
+    reportBlocked: () => last.adoption.reportBlocked(),
     evict: async () => isTurnFree,
     restart,
   }).look()
@@ -233,6 +234,34 @@ test('an eviction waits for the survey of its own worker, which holds the lock t
   endSurvey()
   await looking
   expect(restart).toHaveBeenCalledOnce()
+})
+
+test.each([
+  ['is blocked', true, [SHOW_OR_CLOSE]],
+  ['may still be taken over', false, []],
+])('a silent voter whose log %s is reported early: %s', async (_, isBlocked, early) => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  last.frozen.add(1).add(2)
+  const takeover = new Takeover({
+    peer: last.replica.peer,
+    now: () => time.now(),
+    offeredLogs: async () => [{ identity: disks[0] as Tab['disk'], offer: 'its offer' }],
+    isSilent: async () => true,
+    isBlocked: async () => isBlocked,
+    untilSurveyed: () => last.adoption.untilSurveyed(),
+    reportBlocked: () => last.adoption.reportBlocked(),
+    evict: async () => false,
+    restart: () => undefined,
+  })
+  time.platform().every(1000, () => void takeover.look())
+  // Adopted votes may still end the wait within this time.
+  await time.advance(3500)
+  expect(last.notices).toEqual([])
+  await time.advance(1000)
+  expect(last.notices).toEqual(early)
+  await time.advance(10_000)
+  expect(last.notices).toEqual([SHOW_OR_CLOSE])
 })
 
 test('an evicted tab is reported while its open log keeps a tab of 0.7 from using the vote', async () => {
