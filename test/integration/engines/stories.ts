@@ -7,7 +7,7 @@ import { SignalServer } from '../../../src/node/index.ts'
 import { ENGINES, type Engine } from './engines.ts'
 import type { Page, Play } from './play.ts'
 
-/** Throws if the promise does not hold. May say in a few words how it holds in this browser. */
+/** Throws if the browser breaks the promise. It may return the text for its cell of the table. */
 type Story = (play: Play) => Promise<string | undefined>
 
 const LONGER_THAN_A_SESSION_MS = 12_000
@@ -151,7 +151,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     equal(await pages[0].do((keeper) => keeper.counter('visits').get()), 10)
   },
 
-  async 'Tabs talk to each other'(play) {
+  async 'Tabs exchange messages over a channel'(play) {
     const [one, two] = await play.pages(2)
     const heard = two.do(
       (keeper) =>
@@ -201,7 +201,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     equal(seen, 'welcome')
   },
 
-  async 'A tab does the task of another, also in a Worker'(play) {
+  async 'A tab runs the task of another, also in a Web Worker'(play) {
     const [one, two] = await play.pages(2)
     await two.do(async (keeper) => {
       await keeper.queue('sums').worker({ double: (n: number) => n * 2 })
@@ -214,7 +214,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     deepEqual(await results, [42, 49])
   },
 
-  async 'A task takes a file, and gives one back'(play) {
+  async 'A task takes a file, and returns one'(play) {
     const [one, two] = await play.pages(2)
     await two.do(async (keeper) => {
       await keeper.queue('files').worker({
@@ -256,7 +256,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     )
   },
 
-  async 'The tab that leads is closed, and the others go on'(play) {
+  async 'The tab that leads is closed, and the others continue'(play) {
     const [leader, one, two] = await ledBy(play)
     await write(leader, '/last', 'words')
     await leader.close()
@@ -314,7 +314,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     return (await one.do(() => 'isKept' in window)) ? 'kept' : 'reloaded'
   },
 
-  async 'The user goes to another page in all tabs at once'(play) {
+  async 'The user goes to another page in all tabs together'(play) {
     const pages = await play.pages(2)
     await write(pages[0], '/kept', 'on the disk')
     await Promise.all(pages.map((page) => page.leave()))
@@ -323,7 +323,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     await write(next, '/kept', 'still writable')
   },
 
-  async 'A tab that slept is there again'(play) {
+  async 'A tab that has slept reconnects'(play) {
     const [leader, one, two] = await ledBy(play)
     const asleep = leader.sleep(LONGER_THAN_A_SESSION_MS)
     await write(one, '/meanwhile', 'written')
@@ -336,7 +336,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     equal(await read(one, '/awake'), 'again')
   },
 
-  async 'Beside a sleeping tab, another one reads its data and signs out'(play) {
+  async 'While a tab sleeps, another one reads its data and signs out'(play) {
     const [asleep, awake] = await play.pages(2)
     const options = { ensemble: 'signed-out', voters: 1, offline: true } as const
     const id = await asleep.do(
@@ -467,7 +467,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     return (await guest.do(() => 'RTCPeerConnection' in window)) ? 'yes' : 'yes, relayed'
   },
 
-  async 'Two browsers take turns, with the vote at a server that keeps data'(play) {
+  async 'Two browsers take turns, and a signaling server has the vote and the data'(play) {
     const keep = mkdtempSync(join(tmpdir(), 'tabkeeper-engines-keep-'))
     const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, keep, firstStart: true })
     try {
