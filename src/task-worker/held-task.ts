@@ -2,13 +2,15 @@
  * Retries a task on a full disk without storing each attempt.
  *
  * Storing a failed attempt rewrites the task's record with its input. Where no snapshot fits, an
- * outage would so use up the reserve that the completions need. Instead the worker *holds* the task:
- * it keeps the lease, counts the failures in memory, and starts the next attempt itself.
+ * outage would so use up the reserve that the completions need. Instead the worker retries the task
+ * *in place*: it keeps the lease, counts the failures in memory, and starts the next attempt
+ * itself.
  *
  * Other tasks normally get an extra slot meanwhile. That does not suit a *limited* task: one whose
- * lease counts towards a rate or a concurrency, or that a crash would fail. Such a task returns to
- * the queue instead, but ever later for as long as no task succeeds. It is held only in an ordered
- * group, because groups take turns. Elsewhere a few old tasks that keep failing would starve the rest.
+ * lease counts towards a rate or a concurrency, or that a crash would fail. Such a task is
+ * requeued instead, but ever later for as long as no task succeeds. It waits in place only in an
+ * ordered group, because groups take turns. Elsewhere a few old tasks that keep failing would
+ * starve the rest.
  */
 import { EMPTY, fromUtf8 } from '../base/bytes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
@@ -25,22 +27,23 @@ import { givenBackRecord } from '../task-model/transitions.ts'
 import type { Slots } from './slots.ts'
 import { GIVEN_BACK, type Outcome, withBriefFailure } from './write-outcome.ts'
 
-/** How often a held task checks whether it may run or must return, in milliseconds. */
+/** How often a waiting task checks whether it may run or must be requeued, in milliseconds. */
 export const HELD_LOOK_EVERY = 2000
 const FIRST_TURN = 250
 const DOUBLING_BYTES = 50_000
-/** The bytes that a task's return and its next lease add to the log, apart from its input. */
+/** The bytes that a task's requeue and its next lease add to the log, apart from its input. */
 const RETURN_BYTES = 1500
-/** Each worker is taken for a tab whose log stores a return too, up to this number. */
+/** Each worker counts as a tab whose log stores a requeue too, up to this number. */
 const LOGS_MAX = 3
 
 /**
- * Returns for how many milliseconds a held task keeps other tasks waiting. Making way costs space,
- * now or when the page closes, so this grows exponentially with the bytes that it has cost so far.
+ * Returns for how many milliseconds a task that waits in place delays other tasks. Letting them run
+ * costs space, now or when the page closes, so this grows exponentially with the bytes that it has
+ * cost so far.
  */
 const turnAfter = (bytes: number): number => FIRST_TURN * 2 ** (bytes / DOUBLING_BYTES)
 
-/** `paused` forbids an attempt for now. `return` means that the dispatcher must get the task back. */
+/** `paused` forbids an attempt for now. `return` means that the task must be requeued. */
 type Permission = 'run' | 'paused' | 'return'
 
 /** COMPAT(0.7): Resolves with true if the dispatcher lacks KNOWS_HOLDS. */
@@ -49,11 +52,11 @@ export async function hasOldDispatcher({ client }: QueueContext, paths: QueuePat
   return lead !== null && !fromUtf8(lead.data ?? EMPTY).includes(KNOWS_HOLDS)
 }
 
-/** What the runs of one held lease share. */
+/** The state that the runs of a task share while it is retried in place. */
 export class HeldTask {
   /** Set by `begin`. It must be called once, when the lease is gone. */
   release: (() => void) | undefined
-  /** Identifies the limits under which the hold has begun. It is empty if there are none. */
+  /** Identifies the limits under which the task began to wait. It is empty if there are none. */
   limits: string | undefined
   /** The record that the latest attempt would have written. */
   #record: TaskRecord
@@ -95,7 +98,7 @@ export class HeldTask {
     const limits = [hasRate, concurrency, !group.ordered && group.concurrency, record.crashes >= record.maxCrashes]
     const key = limits.some(Boolean) ? limits.join() : ''
     this.limits ??= key
-    // A new limit may allow fewer leases than are held.
+    // A new limit may allow fewer leases than the workers have kept.
     if (key !== this.limits || (key && !group.ordered)) return 'return'
     const now = clock.now()
     if (key && now + Math.max(record.delay, HELD_LOOK_EVERY) - this.#since >= turnAfter(slots.returnedBytes)) {
@@ -109,12 +112,12 @@ export class HeldTask {
     return mustWait || (await facts.pausedUntil()) ? 'paused' : 'run'
   }
 
-  /** Publishes the hold, and later offers an extra slot unless the task is limited. */
+  /** Publishes the kept lease, and later offers an extra slot unless the task is limited. */
   begin(): void {
     const { clock } = this.#context
     const slots = this.#slots
     let stop: (() => void) | undefined
-    // The turn shrinks again when other held tasks end.
+    // The turn shrinks again when other tasks that wait in place end.
     const look = (): void => {
       const isOver = clock.now() - this.#since >= turnAfter(slots.heldBytes - this.#bytes)
       stop = isOver ? slots.offerExtra() : clock.after(FIRST_TURN, look)
@@ -144,7 +147,7 @@ export class HeldTask {
     return { attempt, fails, failure, needsNewRunner }
   }
 
-  /** Returns the task between two attempts, with the rest of its backoff. */
+  /** The outcome that requeues the task between two attempts, with the rest of its backoff. */
   get returned(): Outcome {
     return { ...GIVEN_BACK, record: (before) => ({ ...givenBackRecord(before, this.left), attempt: before.attempt }) }
   }
