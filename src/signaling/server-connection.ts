@@ -99,6 +99,8 @@ export class ServerConnection {
    * the time that the connection took to open.
    */
   roundTrip = 0
+  /** When the latest socket has opened, in monotonic milliseconds. */
+  openedAt: number = Number.NEGATIVE_INFINITY
   #links = false
   #keeps = false
   #retires = false
@@ -209,7 +211,8 @@ export class ServerConnection {
     const began = this.#now()
     this.#isNew = true
     socket.onopen = () => {
-      this.roundTrip = this.#now() - began
+      this.openedAt = this.#now()
+      this.roundTrip = this.openedAt - began
       this.#pingedAt = null
       this.ice.connected()
       this.#ping(socket)

@@ -180,6 +180,11 @@ export class SignalServers {
     for (const connection of this.#connections) connection.reconnect()
   }
 
+  /** Returns when this page has last connected to this server, in monotonic milliseconds. */
+  openedAt(url: string): number {
+    return this.#connections.find((one) => one.url === url)?.openedAt ?? Number.NEGATIVE_INFINITY
+  }
+
   /** True if a connected server relays links between members. */
   get links(): boolean {
     return this.#connections.some(({ links }) => links)

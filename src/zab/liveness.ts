@@ -86,12 +86,15 @@ export function resume(peer: Peer, role: Leading, orders: Order[]): void {
  * earlier if another replica (a `rival`) leads in a later epoch.
  */
 function lateOnTick(peer: Peer, role: Leading, since: number, orders: Order[]): void {
-  for (const { rival } of peer.links.values())
-    if (rival !== null && rival.epoch > role.epoch) return stepDown(peer, 'another replica leads by now', orders)
+  if (isReplaced(peer, role)) return stepDown(peer, 'another replica leads by now', orders)
   const silent = peer.now - since
   if (silent > silenceLimit(peer) && !mayBeRetransmitting(peer, role, silent))
     stepDown(peer, 'no quorum in reach', orders)
 }
+
+/** True if another replica has reported that it is the established leader of a later epoch. */
+const isReplaced = ({ links }: Peer, role: Leading): boolean =>
+  [...links.values()].some(({ rival }) => rival !== null && rival.epoch > role.epoch)
 
 /**
  * With fixed timeouts no election would succeed on slow links and disks. So the timeouts that end a
@@ -252,11 +255,11 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
  * True if a silent witness is worth waiting for. Its answers travel on one TCP connection, which a
  * few lost packets stall for seconds, and an election needs new connections over the same lossy
  * network. So the leader allows the longest timeout, provided that it hears another browser. That
- * shows that its own device is online.
+ * shows that its own device is online. It does not wait if another page has taken the witness over.
  */
 function mayBeRetransmitting(peer: Peer, role: Leading, silent: number): boolean {
   const { timing, browser } = peer.options
-  if (!votesAtServer(quorumConfig(peer))) return false
+  if (!votesAtServer(quorumConfig(peer)) || isReplaced(peer, role)) return false
   if (silent > timing.silence * SILENCE_PATIENCE_MAX) return false
   return [...role.learners.values()].some(
     ({ id, heardAt }) => peer.now - heardAt <= silenceLimit(peer) && peer.links.get(id)?.about.browser !== browser,
