@@ -133,6 +133,10 @@ export class Clients {
     return this.#bySession.get(session)?.identities
   }
 
+  connectionOf(session: SessionId): ConnectionId | undefined {
+    return this.#bySession.get(session)?.id
+  }
+
   /**
    * Sets the current state, and whether clients are served (`yes`). If they are not, closes all
    * connections.

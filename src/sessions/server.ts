@@ -145,6 +145,11 @@ export class Server implements ReplicaServer {
     return timeout
   }
 
+  /** Returns the connection for which a committed txn has created or moved this session, if any. */
+  connectionOf(session: SessionId): ConnectionId | undefined {
+    return this.#clients.connectionOf(session)
+  }
+
   /** Returns the sessions that were active since the last call, encoded for the leader. */
   touched(): Uint8Array {
     for (const session of this.#clients.localSessions()) this.#touched.add(session)

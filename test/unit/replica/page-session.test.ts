@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { connectedLimit } from '../../../src/base/hold-timeouts.ts'
+import { TIMES } from '../../../src/base/limits.ts'
 import { PageSession } from '../../../src/replica/page-session.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import { threeVoters } from './tabs.ts'
@@ -58,4 +60,30 @@ test('a hold that is granted after a sleep, before the next tick, counts from it
   session.keep(client.sessionId, true, 10)
   session.ticked(true)
   expect(reports).toEqual([])
+})
+
+test('a reconnection confirms the session, even if its leader lasts for no sync', async () => {
+  const { time, tabs } = await threeVoters()
+  const { replica } = tabs[1]
+  const client = tabs[1].client(10_000)
+  await during(time, client.sync())
+  vi.spyOn(replica.pageSession, 'reporting').mockReturnValue(null)
+  let abortedAt = Number.POSITIVE_INFINITY
+  replica.pageSession.onconfirmed = (age) => {
+    if (age === null) abortedAt = time.now()
+  }
+  replica.pageSession.keep(client.sessionId, true, 0)
+  await time.advance(3000)
+  const states: string[] = []
+  let connectedAt = 0
+  client.onState(({ state }) => {
+    states.push(state)
+    if (state === 'connected') connectedAt = time.now()
+  })
+  const lostAt = time.now()
+  tabs[0].replica.stepDown('the test asks for it')
+  await time.advance(15_000)
+  expect(states).toEqual(['suspended', 'connected'])
+  expect(abortedAt).toBeGreaterThanOrEqual(lostAt + connectedLimit(10_000))
+  expect(abortedAt).toBeLessThanOrEqual(connectedAt + connectedLimit(10_000) + TIMES.tick)
 })
