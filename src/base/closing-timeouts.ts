@@ -13,9 +13,9 @@ import { TIMES } from './limits.ts'
 // The browser unloads the page.
 
 /**
- * How long a page blocks in `pagehide` if a replica in another browser needs its vote. This gives
- * the worker time for its goodbye, because the browser ends the worker soon after that handler
- * returns.
+ * How long a page blocks in `pagehide` if a replica in another browser needs its vote, or if only
+ * its worker can report the end of its session. This gives the worker time for its goodbye, because
+ * the browser ends the worker soon after that handler returns.
  */
 export const PAGEHIDE_HOLD_MS = 100
 /**

@@ -369,7 +369,7 @@ export class Tab {
       // Busy-wait while the worker sends its goodbye. The browser kills the worker and its
       // connections soon after this handler returns, and an unloading page cannot wait in any other
       // way.
-      if (this.#givesVoteAway()) while (performance.now() - began < PAGEHIDE_HOLD_MS);
+      if (this.#isGoodbyeNeeded()) while (performance.now() - began < PAGEHIDE_HOLD_MS);
       return
     }
     // Browsers do not put a page with open connections into the back/forward cache. So close them
@@ -381,13 +381,18 @@ export class Tab {
   }
 
   /**
-   * True if a member in another browser needs this replica's goodbye, for example to inherit its
-   * vote, and the worker can send it during `pagehide`. For that, the worker must own the link's
-   * channels. If the page relays the link's traffic, nothing is sent while the page is busy.
+   * True if a member in another browser needs this replica's goodbye, and the worker can send it
+   * during `pagehide`. For that, the worker must own the link's channels. If the page relays the
+   * link's traffic, nothing is sent while the page is busy.
+   *
+   * An heir needs it to inherit the vote. The replica that this one follows needs it if nothing else
+   * can end the session: neither a signal through a signaling server, nor a tab of this browser.
    */
-  #givesVoteAway(): boolean {
-    const heir = this.state.now?.heirElsewhere ?? null
-    return heir !== null && this.mesh.status().transferred.get(heir) === true
+  #isGoodbyeNeeded(): boolean {
+    const { heirElsewhere = null, parent = null } = this.state.now ?? {}
+    const isUnheard = !this.hasSibling && this.signaling.servers?.status.every(({ open }) => !open) === true
+    const receiver = heirElsewhere ?? (isUnheard ? parent : null)
+    return receiver !== null && this.mesh.status().transferred.get(receiver) === true
   }
 
   /** Ends the tab immediately, because it was closed or its worker is gone. */
