@@ -177,7 +177,31 @@ test("a hold counts while its page is offline, and from a woken page's first ans
   expect(verdict(asleep, ...holds, call(ANN, 'count', 40, 40.5))).toMatchObject(breaks('live signal'))
 })
 
-test("a hold may abort only during its own page's absence", () => {
+describe('a hold of a present page', () => {
+  const pauses = [leaderSleeps(20, 40), restart(23, 24)]
+  const aborted = note(ANN, 26, 'leader: suspended', 'aborted')
+
+  test('may abort after pauses of half a session timeout', () => {
+    expect(verdict(pauses, aborted)).toEqual(excuses('lost in pauses'))
+  })
+
+  test.each<[string, Disturbance[], Entry[]]>([
+    ['there was no pause', [], []],
+    ['the pause was shorter', [restart(23, 24)], []],
+    ['the pause was over', [leaderSleeps(19, 40)], []],
+    ["only another page's relay was lost", [relaySleeps(21, 40, 'Bob')], []],
+    ['the page has written between the pauses', pauses, call(ANN, 'count', 21, 21.5)],
+    ['the page has reconnected between the pauses', pauses, note(ANN, 22.9, 'connected: connected')],
+  ])('must not abort if %s', (_, disturbances, entries) => {
+    expect(verdict(disturbances, entries, aborted)).toMatchObject(breaks('keeps its holds'))
+  })
+
+  test.each(['session', 'leader: expired'])('is not excused by pauses for the loss "%s"', (text) => {
+    expect(verdict(pauses, note(ANN, 26, text, 'aborted'))).toMatchObject(breaks('keeps its holds'))
+  })
+})
+
+test("without pauses, a hold may abort only during its own page's absence", () => {
   const offline = [away('offline', 'Ann', 20, 30)]
   expect(verdict(offline, note(ANN, 26, 'leader', 'aborted'))).toEqual(excuses('lost by an absence'))
   expect(verdict(offline, note(BOB, 26, 'leader', 'aborted'))).toMatchObject(breaks('keeps its holds'))

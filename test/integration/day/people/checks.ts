@@ -1,9 +1,10 @@
 // Judges a day with several people. The day's own checks judge rejections, holds and errors. Each
 // notice and each long wait also needs a cause, and the causes are counted.
+import { confirmEvery, disconnectedLimit } from '../../../../src/base/hold-timeouts.ts'
 import { checkPages, countExemptions, groupBy, PROMISES, type Rules, timeOf, type Violations } from '../checks.ts'
 import type { Entry } from '../page.ts'
 import { type Disturbance, type History, isWriteSince } from './history.ts'
-import { explainWait, PAUSE_MS } from './waits.ts'
+import { explainSilence, explainWait, PAUSE_MS } from './waits.ts'
 
 export interface Limits {
   /** In milliseconds. */
@@ -33,8 +34,16 @@ export function judge(history: History, { sessionTimeout, waitLimit }: Limits, j
   const waits = history.calls
     .filter(({ since, at }) => at > judgedUntil && Number.isFinite(at) && at - since > waitLimit)
     .map((call) => ({ call, ...explainWait(history, call, sessionTimeout) }))
+  const ofPages = checkPages(withAbsences, rules)
+  const losses = ofPages[PROMISES.keepsHolds] ?? []
+  const lostInPauses = history.entries
+    .flatMap((entry) => (entry.kind === 'aborted' ? [entry] : []))
+    .filter((entry) => entry.text.endsWith(': suspended') && wasCutOff(history, entry, sessionTimeout))
+    .map((entry) => lineOf(entry, entry.text))
+    .filter((line) => losses.includes(line))
   const violations: Violations = {
-    ...checkPages(withAbsences, rules),
+    ...ofPages,
+    [PROMISES.keepsHolds]: losses.filter((line) => !lostInPauses.includes(line)),
     [PROMISES.oneHolder]: checkPages(withSleeps, rules)[PROMISES.oneHolder] ?? [],
     'each notice is about a missing network or server': notices
       .filter(({ cause }) => cause === undefined)
@@ -48,6 +57,7 @@ export function judge(history: History, { sessionTimeout, waitLimit }: Limits, j
     'an absent page is cut off': history.disturbances.flatMap((one) => writesDuring(history, one)),
   }
   const causes = [
+    ...lostInPauses.map(() => 'holds lost in pauses of half a session timeout'),
     ...notices.flatMap(({ entry, cause }) => (cause === undefined ? [] : `notices ${noticeOf(entry)}: ${cause}`)),
     ...waits.flatMap(({ cause, unexplainedMs }) => (unexplainedMs > waitLimit ? [] : `long waits: ${cause}`)),
   ]
@@ -56,6 +66,25 @@ export function judge(history: History, { sessionTimeout, waitLimit }: Limits, j
 }
 
 const lineOf = ({ at, page }: Entry, what: string): string => `${timeOf(at)} ${page} ${what}`
+
+/**
+ * How much earlier than its last contact a page's session may have been confirmed, beyond the
+ * interval of confirmations, in milliseconds. A report needs several heartbeats to reach the leader.
+ */
+const REPORT_LAG_MS = 1000
+
+/**
+ * True if the guide's pauses have kept the page from a leader for the time after which its holds
+ * must abort. A reconnection confirms the session, so there must have been none.
+ */
+function wasCutOff(history: History, { page, at }: Entry, sessionTimeout: number): boolean {
+  const since = at - disconnectedLimit(sessionTimeout) + confirmEvery(sessionTimeout)
+  const hasReconnected = history
+    .of(page)
+    .some((one) => one.kind === 'note' && one.text.startsWith('connected: ') && one.at > since && one.at < at)
+  const { cause, unexplainedMs } = explainSilence(history, { page, since, at })
+  return !hasReconnected && cause !== undefined && unexplainedMs <= REPORT_LAG_MS
+}
 
 /** Tests the day itself: a simulated absence must stop all of a page's connections. */
 function writesDuring(history: History, absence: Disturbance): string[] {

@@ -30,6 +30,8 @@ interface Span {
   readonly to: number
 }
 
+type Period = Pick<Call, 'page' | 'since' | 'at'>
+
 export interface Wait {
   /** The cause that covers most of the wait. */
   readonly cause: Cause | undefined
@@ -37,27 +39,34 @@ export interface Wait {
 }
 
 export function explainWait(history: History, call: Call, sessionTimeout: number): Wait {
-  const spans = [
+  return cover(call, [
     ...pauses(history, call),
     ...turns(history, call),
     ...conflicts(history, call),
     ...leftovers(history, call, sessionTimeout),
-  ]
-    .map(({ cause, from, to }) => ({ cause, from: Math.max(from, call.since), to: Math.min(to, call.at) }))
+  ])
+}
+
+/** Like `explainWait`, but only with the causes that cut a page off from the leader. */
+export const explainSilence = (history: History, period: Period): Wait => cover(period, pauses(history, period))
+
+function cover({ since, at }: Period, causes: readonly Span[]): Wait {
+  const spans = causes
+    .map(({ cause, from, to }) => ({ cause, from: Math.max(from, since), to: Math.min(to, at) }))
     .filter(({ from, to }) => from < to)
     .sort((a, b) => a.from - b.from)
   let unexplainedMs = 0
-  let reached = call.since
+  let reached = since
   for (const { from, to } of spans) {
     unexplainedMs += Math.max(0, from - reached)
     reached = Math.max(reached, to)
   }
   const [longest] = spans.sort((a, b) => b.to - b.from - (a.to - a.from))
-  return { cause: longest?.cause, unexplainedMs: unexplainedMs + call.at - reached }
+  return { cause: longest?.cause, unexplainedMs: unexplainedMs + at - reached }
 }
 
-/** Returns the times in which the call's page could not write. Each ends with its next write. */
-function pauses(history: History, { page, since, at }: Call): Span[] {
+/** Returns the times in which the page could not write. Each ends with its next write. */
+function pauses(history: History, { page, since, at }: Period): Span[] {
   const span = (cause: Cause, from: number, inEffect: number, limit: number): Span[] =>
     from < at && limit > since ? [{ cause, from, to: Math.min(limit, history.recoveredAt(page, inEffect)) }] : []
   const opened = history.openedAt(page)
