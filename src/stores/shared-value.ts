@@ -40,6 +40,7 @@ export class SharedValue extends Source<ValueState> {
   readonly #open: (signal: AbortSignal) => Promise<Keeper>
   readonly #path: string
   readonly #as: Format
+  readonly #onFailure: ((error: Error) => void) | undefined
   /** `follow` sets these two before anything can be written. */
   #signal!: AbortSignal
   #keeper!: Promise<Keeper>
@@ -51,12 +52,21 @@ export class SharedValue extends Source<ValueState> {
   #changes: readonly Change[] = []
   #saving: Promise<void> | null = null
 
-  /** `open` resolves with a keeper that stays open at least until the signal aborts. */
-  constructor(open: (signal: AbortSignal) => Promise<Keeper>, path: string, as: Format) {
+  /**
+   * `open` resolves with a keeper that stays open at least until the signal aborts. `onFailure` is
+   * called for each write that fails, even if a later change clears the state's `error`.
+   */
+  constructor(
+    open: (signal: AbortSignal) => Promise<Keeper>,
+    path: string,
+    as: Format,
+    onFailure?: (error: Error) => void,
+  ) {
     super(NO_VALUE)
     this.#open = open
     this.#path = path
     this.#as = as
+    this.#onFailure = onFailure
   }
 
   protected async follow(signal: AbortSignal): Promise<void> {
@@ -100,6 +110,7 @@ export class SharedValue extends Source<ValueState> {
           : acrossSessions(keeper, this.#signal, commit, { once: true }))
       } catch (error) {
         this.#failure = asError(error)
+        this.#onFailure?.(this.#failure)
         if (keeper?.readsOffline && hasCode(error, 'SessionExpired')) changes = this.#changes
       }
       this.#changes = this.#changes.slice(changes.length)

@@ -73,7 +73,12 @@ export function valueStore<T>(
     return decode(typeof data === 'string' ? new TextEncoder().encode(data) : new Uint8Array(data), as, path) as T
   }
   const first = copy(initial)
-  const source = new LazySource<ValueState, SharedValue>(NO_VALUE, () => new SharedValue(async () => keeper, path, as))
+  const statusSubscribers = new Set<() => void>()
+  const reportFailure = (error: Error): void => {
+    if (statusSubscribers.size === 0) void Promise.reject(error)
+  }
+  const make = (): SharedValue => new SharedValue(async () => keeper, path, as, reportFailure)
+  const source = new LazySource<ValueState, SharedValue>(NO_VALUE, make)
   const copyOrInitial = (value: unknown): T => structuredClone(value === undefined ? first : (value as T))
 
   let shown = { of: NO_VALUE.value, copy: copyOrInitial(undefined) }
@@ -89,24 +94,11 @@ export function valueStore<T>(
     status = keepEqual(status, { isSaving, isPending, error })
     return status
   }
-  const statusSubscribers = new Set<() => void>()
-
-  let reported: Error | null = null
-  /** A later change clears the error, so it is reported as soon as it appears. */
-  const reportFailure = (): void => {
-    const { error } = source.state
-    if (error === null || error === reported) return
-    reported = error
-    if (statusSubscribers.size === 0) void Promise.reject(error)
-  }
 
   const write = (change: (current: unknown) => T): void => {
     // The source keeps running until the write has settled, even without a subscriber.
     const [shared, release] = source.hold()
-    const written = shared.write(change)
-    // Each write needs a listener of its own, because a source counts equal ones once.
-    const [, stopReporting] = source.hold(() => reportFailure())
-    void written.then(release).then(stopReporting)
+    void shared.write(change).then(release)
   }
 
   return {

@@ -178,6 +178,15 @@ test('a failed write is reported once, although a later change clears the error'
   expect(await stored('/big')).toBe('"last"')
 })
 
+test('a write that replaces undecodable data is not reported as failed', async () => {
+  await tabs.until(b.create('/n', 'not JSON'))
+  const errors = await escaping('unhandledRejection', async () => {
+    valueStore(a, '/n', 0).set(1)
+    await tabs.pass(200)
+  })
+  expect([errors, await stored('/n')]).toEqual([[], '1'])
+})
+
 test('a subscriber that throws does not stop the others', async () => {
   const store = valueStore(a, '/n', 0)
   const errors = await escaping('uncaughtException', async () => {
