@@ -2,6 +2,7 @@ import { textOrEmpty } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
+import type { CallKind } from '../client/waiting-calls.ts'
 import { unlessRefused } from './after-stop.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import { nonce, type RecipeContext } from './context.ts'
@@ -27,10 +28,13 @@ const idle = new WeakMap<ZnodeClient, Mark[]>()
  */
 export class ExactlyOnceWriter {
   readonly #context: RecipeContext
+  readonly #kind: CallKind
   readonly #mutex: AsyncMutex
 
-  constructor(context: RecipeContext) {
+  /** `kind` decides whether a call that gets its turn only in the next session may be refused. */
+  constructor(context: RecipeContext, kind: CallKind = 'write') {
     this.#context = context
+    this.#kind = kind
     this.#mutex = new AsyncMutex(context.readsOffline)
   }
 
@@ -52,7 +56,7 @@ export class ExactlyOnceWriter {
         marks.push(mark)
       }
     }
-    return this.#mutex.run(unlessRefused(this.#context, write), signal)
+    return this.#mutex.run(this.#kind === 'write' ? unlessRefused(this.#context, write) : write, signal)
   }
 }
 

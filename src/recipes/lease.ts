@@ -96,7 +96,7 @@ export class LeaseRecipe implements Leases {
 
   constructor(context: RecipeContext) {
     this.#context = context
-    this.#writer = new ExactlyOnceWriter(context)
+    this.#writer = new ExactlyOnceWriter(context, 'other')
     this.#timers = new LeaseTimers(context)
   }
 

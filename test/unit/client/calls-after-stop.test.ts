@@ -494,6 +494,29 @@ test('a write is held back although the connection outlives the stop', async () 
   expect(sent).not.toContain('/held-back')
 })
 
+test('the release of a lease that has waited behind another one runs although the page held a lock', async () => {
+  const leases = new LeaseRecipe(page)
+  const held = await tabs.until(Promise.all(['k', 'l'].map((name) => leases.obtain(name, 600_000))))
+  await tabs.until(keeper.locks.acquire('x'))
+  page.freeze()
+  const releases = held.map(async (one) => one?.release()).map(codeOf)
+  await tabs.pass(LONG, 500)
+  page.thaw()
+  expect((await tabs.until(Promise.all(releases)))[1]).toBe('resolved')
+  expect(await tabs.until(lease())).not.toBeNull()
+})
+
+test('a read under a lost lock resolves after its signal has aborted, and the guard stops a later write', async () => {
+  await tabs.until(Promise.all([setCell(), keeper.create('/n')]))
+  const hold = await tabs.until(keeper.locks.acquire('x', { lossPolicy: 'lost' }))
+  const outcomes = await afterStop(LONG, async () => {
+    await cell().get()
+    const guarded = keeper.multi([hold.guard(), { op: 'delete', path: '/n' }])
+    return Promise.all([hold.signal.aborted, codeOf(guarded), codeOf(cell().set(2))])
+  })
+  expect(outcomes).toEqual([true, 'NoNode', 'resolved'])
+})
+
 test('the calls of a page that is blocked again and again make progress between the blocks', async () => {
   await tabs.until(setCell())
   tabs.lag = () => 10
