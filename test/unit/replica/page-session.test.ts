@@ -87,3 +87,23 @@ test('a reconnection confirms the session, even if its leader lasts for no sync'
   expect(abortedAt).toBeGreaterThanOrEqual(lostAt + connectedLimit(10_000))
   expect(abortedAt).toBeLessThanOrEqual(connectedAt + connectedLimit(10_000) + TIMES.tick)
 })
+
+test('a new connection confirms nothing unless the session has moved to it', async () => {
+  const { time, tabs } = await threeVoters()
+  const { replica, links } = tabs[1]
+  const client = tabs[1].client(10_000)
+  await during(time, client.sync())
+  for (const end of links) vi.spyOn(end, 'send').mockReturnValue(undefined as never)
+  replica.pageSession.keep(client.sessionId, true, 0)
+  const confirmedAt = time.now()
+  let abortedAt = Number.POSITIVE_INFINITY
+  replica.pageSession.onconfirmed = (age) => {
+    if (age === null) abortedAt = time.now()
+  }
+  await time.advance(3000)
+  const opened = vi.spyOn(replica.pageSession, 'connectionOpened')
+  tabs[1].client(10_000)
+  await time.advance(12_000)
+  expect(opened).toHaveBeenCalled()
+  expect(abortedAt).toBeLessThanOrEqual(confirmedAt + connectedLimit(10_000) + TIMES.tick)
+})
