@@ -124,6 +124,11 @@ const REPORT_BLOCKED_AFTER_MS = 2 * TIMES.adoptAfter
  * before it reports a silent one.
  */
 const EARLIER_WAIT_MS = 3000
+/**
+ * A longer gap between two calls of `look` is a stop of this page, in milliseconds. The calls are
+ * normally a second apart.
+ */
+const STOP_MS = 2 * TIMES.clockGap
 const SILENT_TAB = 'This page waits for another tab of this browser, which may be frozen: show that tab, or close it.'
 
 /** Returns the replica whose log has the newest configuration. */
@@ -152,6 +157,9 @@ export class Adoption {
   #state: Pick<StateChange, 'serving' | 'electorate' | 'joint'> | null = null
   /** Since when the page's own replica cannot serve requests, or null while it can. */
   #unservedSince: number | null
+  /** When this worker was last seen to run, and when its latest stop ended. */
+  #ranAt: number
+  #wokeAt = Number.NEGATIVE_INFINITY
   /** Null until a silent tab is reported in this wait. */
   #reported: { readonly isAfterGeneral: boolean } | null = null
   /** What `newerVoters` has found in this wait, and which logs had owners then. */
@@ -168,12 +176,13 @@ export class Adoption {
   #right: { release(): void } | null = null
   #storageTimeout = STORAGE_MS
   /** The storage call that `look` is waiting for. */
-  #pending: { readonly deadline: number; expire(): void } | null = null
+  #pending: { deadline: number; expire(): void } | null = null
   #busy = false
   #closed = false
 
   constructor(parts: AdoptionParts) {
     this.#parts = parts
+    this.#ranAt = parts.now()
     this.#unservedSince = parts.now() - (parts.continuesWait ? EARLIER_WAIT_MS : 0)
   }
 
@@ -188,7 +197,7 @@ export class Adoption {
 
   /** Adopts, links and ends replicas as needed. Must be called regularly. */
   async look(): Promise<void> {
-    const now = this.#parts.now()
+    const now = this.#noteRunning()
     if (this.#pending !== null && now >= this.#pending.deadline) this.#pending.expire()
     // The replicas that are already adopted must not wait for a slow claim of another one.
     if (!this.#closed) this.#linkAll()
@@ -215,7 +224,7 @@ export class Adoption {
 
   /** Reports a silent voter early. Must be called regularly while a log blocks a takeover. */
   reportBlocked(): void {
-    this.#reportSilentTab(this.#parts.now(), REPORT_BLOCKED_AFTER_MS).catch(swallow())
+    this.#reportSilentTab(this.#noteRunning(), REPORT_BLOCKED_AFTER_MS).catch(swallow())
   }
 
   /** Resolves when this worker has read the free logs, if it is reading them. Never rejects. */
@@ -230,6 +239,20 @@ export class Adoption {
   }
 
   /**
+   * Returns the time, and notices a stop of this page. Neither storage nor another tab could answer
+   * during a stop, so they are not blamed for that time.
+   */
+  #noteRunning(): number {
+    const now = this.#parts.now()
+    const gap = now - this.#ranAt
+    this.#ranAt = now
+    if (gap <= STOP_MS) return now
+    this.#wokeAt = now
+    if (this.#pending !== null) this.#pending.deadline += gap
+    return now
+  }
+
+  /**
    * Reports that a silent tab has a vote, or that storage does not answer. A tab that was stopped
    * inside a transaction blocks its log. The report is repeated only if the core's general notice
    * has followed it.
@@ -237,7 +260,7 @@ export class Adoption {
   async #reportSilentTab(now: number, after: number): Promise<void> {
     const { hello, main, locks } = this.#parts
     const since = this.#unservedSince
-    if (now - (since ?? now) < after || this.#reported?.isAfterGeneral) return
+    if (since === null || now - Math.max(since, this.#wokeAt) < after || this.#reported?.isAfterGeneral) return
     const isBlocked = this.#pending !== null && this.#pending.deadline - now < this.#storageTimeout - TIMES.adoptAfter
     const { held = [] } = await locks.query()
     const electorate = this.#state?.electorate ?? []
@@ -367,7 +390,7 @@ export class Adoption {
         timeout.abort(new KeeperError('Timeout', message))
         reject(timeout.signal.reason)
       }
-      this.#pending = { deadline: this.#parts.now() + this.#storageTimeout, expire }
+      this.#pending = { deadline: this.#noteRunning() + this.#storageTimeout, expire }
       call(timeout.signal).then(resolve, reject)
     }).finally(() => {
       this.#pending = null

@@ -174,6 +174,34 @@ test.each([
   expect([last.notices, last.noticesBeforeGeneral]).toEqual([[SHOW_OR_CLOSE], 0])
 })
 
+test("a page's own stop does not count as waiting for a frozen tab", async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  last.frozen.add(1).add(2)
+  await time.advance(5000)
+  time.block(60_000)
+  last.adoption.reportBlocked()
+  await time.advance(4500)
+  expect(last.notices).toEqual([])
+  await time.advance(3000)
+  expect(last.notices).toEqual([SHOW_OR_CLOSE])
+})
+
+test("a page's own stop does not count as waiting for storage", async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  let answer = (): void => {}
+  last.delay = new Promise((resolve) => {
+    answer = resolve
+  })
+  await time.until(() => last.claims.length > 0)
+  time.block(60_000)
+  await time.advance(500)
+  answer()
+  await during(time, last.client().create('/after'))
+  expect([last.notices, last.countOf('1')]).toEqual([[], 1])
+})
+
 test('an early report of a frozen tab is repeated after the general notice', async () => {
   const time = new VirtualTime()
   const tabs = await allVoters(time, 5)
