@@ -152,6 +152,11 @@ export class Client implements ZnodeClient {
     return !this.#requests.owned.isEmpty
   }
 
+  /** See `Session.withWaitLimit`. */
+  withWaitLimit<T>(ms: number, submit: () => T): T {
+    return this.#session.withWaitLimit(ms, submit)
+  }
+
   /** Sends no later call over the current connection until `release` names this stop. */
   holdBack(stop: number): void {
     this.#session.holdBack(stop)

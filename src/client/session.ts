@@ -119,6 +119,8 @@ export class Session {
   #cancelDeadline: (() => void) | null = null
   #end: { readonly code: FailureCode; readonly reason: string } | null = null
   #overSince = Number.NEGATIVE_INFINITY
+  /** Set while `withWaitLimit` runs. */
+  #waitLimit: number | null = null
 
   constructor(connector: Connector, terms: SessionTerms) {
     this.#connector = connector
@@ -217,7 +219,21 @@ export class Session {
       this.#waiting.push(call)
       if (!this.#isAway) return this.#flushSoon()
       this.#offline?.add(call)
-      if (this.#state === 'connecting') this.#terms.clock.after(this.#timeout, () => this.#giveUp(call))
+      if (this.#state !== 'connecting') return
+      this.#terms.clock.after(this.#waitLimit ?? this.#timeout, () => this.#giveUp(call))
+    }
+  }
+
+  /**
+   * Runs `submit`. The calls that it submits synchronously wait only `ms` milliseconds for this
+   * session to open, because they have already waited in the previous one.
+   */
+  withWaitLimit<T>(ms: number, submit: () => T): T {
+    this.#waitLimit = ms
+    try {
+      return submit()
+    } finally {
+      this.#waitLimit = null
     }
   }
 

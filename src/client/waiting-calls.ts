@@ -1,6 +1,7 @@
-// Carries the calls of a woken page into its current session, in the order in which they were made.
-// A call of one request is simply made, and repeated in the next session if it was not applied. A
-// call of several writes cannot be repeated, so it starts only once the page knows its session.
+// Carries the calls of a page that has woken or has no connection into its current session, in the
+// order in which they were made. A call of one request is simply made, and repeated in the next
+// session if it was not applied. A call of several writes cannot be repeated, so it starts only once
+// the page knows its session: it is connected, and the session has survived the page's last stop.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError, onAbort } from './abort.ts'
 import type { ZnodeClient } from './api.ts'
@@ -30,16 +31,17 @@ interface CurrentSession {
 interface WaitTerms {
   readonly kind: CallKind
   readonly signal: AbortSignal | undefined
-  /** If true, the call also rejects if the client gives up its session while the call waits. */
-  readonly givesUp: boolean
+  /** If true, a call after a stop may wait a whole timeout for each of the two sessions. */
+  readonly isPatient: boolean
 }
 
 interface Waiter {
   /** The position of the call among all calls. */
   readonly order: number
-  /** True if the call may start although the session is in doubt. */
   readonly isReady: () => boolean
   readonly start: () => void
+  /** Called while the call waits and the next session is being opened, possibly several times. */
+  readonly carryOver?: () => void
 }
 
 /** Returns the error for a write that was made in this client's session, if it must be refused. */
@@ -70,36 +72,54 @@ export class WaitingCalls {
     this.#clock = clock
   }
 
-  /** True if the page knows its session, and no earlier call waits. */
+  /** False while the session may have ended unnoticed, or an earlier call waits. */
   isClear(): boolean {
-    return !this.#session.isInDoubt() && this.#phase === 'open' && this.#waiters.size === 0
+    const isInDoubt = this.#session.isInDoubt() || this.#session.client().state === 'suspended'
+    return !isInDoubt && this.#phase === 'open' && this.#waiters.size === 0
   }
 
-  /** Resolves when the page knows its session. The caller must start in the next microtask. */
-  untilKnown({ kind, signal, givesUp }: WaitTerms): Promise<void> {
+  /**
+   * Resolves when the page knows its session, or none follows. The caller must start in the next
+   * microtask. Rejects with SessionExpired if the next session does not open in time.
+   */
+  untilKnown({ kind, signal, isPatient }: WaitTerms): Promise<void> {
     const client = this.#session.client()
     const madeAt = this.#clock.now()
+    const waitsTwice = isPatient && this.#session.isInDoubt()
     const stops = this.#session.stops()
     const { latest } = stops
-    // A call does not wait for later stops, or it would starve in a page that is blocked repeatedly.
-    const isReady = (): boolean => stops.survived >= latest
+    const isReady = (): boolean => {
+      const current = this.#session.client()
+      if (current.state === 'suspended' || current.state === 'connecting') return false
+      // A call does not wait for later stops, or it would starve in a page that is blocked repeatedly.
+      return current !== client || stops.survived >= latest || !this.#session.isInDoubt()
+    }
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(abortError(signal))
-      const abort = (): void => {
+      let cancelTimer: (() => void) | undefined
+      const settle = (error: KeeperError | null): void => {
         this.#waiters.delete(waiter)
-        reject(abortError(signal as AbortSignal))
-      }
-      const start = (): void => {
         signal?.removeEventListener('abort', abort)
-        const refusal = kind === 'write' ? refusalOfWrite(client) : null
-        if (client === this.#session.client()) resolve()
-        else if (refusal !== null) reject(refusal)
-        else if (givesUp && madeAt < client.overSince) reject(new KeeperError('SessionExpired'))
-        else resolve()
+        cancelTimer?.()
+        if (error === null) resolve()
+        else reject(error)
       }
-      const waiter = { order: this.#calls++, isReady, start }
+      const abort = (): void => settle(abortError(signal as AbortSignal))
+      const giveUp = (): void => settle(new KeeperError('SessionExpired', 'no connection for a whole session timeout'))
+      const refusal = (): KeeperError | null => (kind === 'write' ? refusalOfWrite(client) : null)
+      const start = (): void => settle(client === this.#session.client() ? null : refusal())
+      const carryOver = (): void => {
+        const error = refusal()
+        const left = waitsTwice ? client.sessionTimeout : this.#timeLeft(client, madeAt)
+        if (error !== null) settle(error)
+        else if (cancelTimer !== undefined) return
+        else if (left > 0) cancelTimer = this.#clock.after(left, giveUp)
+        else giveUp()
+      }
+      const waiter = { order: this.#calls++, isReady, start, carryOver }
       this.#waiters.add(waiter)
       if (signal !== undefined) onAbort(signal, abort)
+      if (client.state === 'connecting') carryOver()
     })
   }
 
@@ -108,9 +128,9 @@ export class WaitingCalls {
     const order = this.#calls++
     const turn = () => new Promise<void>((start) => this.#waiters.add({ order, isReady: () => true, start }))
     if (this.#phase !== 'open' && this.#session.client().state !== 'lost') await turn()
-    for (;;) {
+    const madeAt = this.#clock.now()
+    for (let previous: Client | null = null; ; ) {
       const client = this.#session.client()
-      const madeAt = this.#clock.now()
       const isHeldBack = kind === 'write' && this.#session.isInDoubt()
       // A write that was sent in an ended session would have an unknown outcome.
       if (isHeldBack) client.holdBack(this.#session.stops().latest)
@@ -118,15 +138,15 @@ export class WaitingCalls {
       const isUnderHold = !isHeldBack && ownedNodes.get(client)?.hasKnownNode === true
       this.#running++
       try {
-        return await call(client)
+        if (previous === null) return await call(client)
+        return await client.withWaitLimit(this.#timeLeft(previous, madeAt), () => call(client))
       } catch (error) {
-        // The call must certainly not have been applied, and must have been made after the client
-        // gave up the session. If the client only learned of the expiry from the server,
-        // `overSince` is −Infinity, so every call qualifies.
+        // Only a call that has certainly not been applied may be repeated.
         const isOver = client.state === 'lost' && hasCode(error, 'SessionExpired') && error.outcome !== 'unknown'
         const hasSuccessor = this.#phase === 'collecting' || this.#session.client() !== client
         const isRefused = kind === 'write' && (isUnderHold || client.mayOwnNodes)
-        if (!isOver || !hasSuccessor || isRefused || madeAt < client.overSince) throw error
+        if (!isOver || !hasSuccessor || isRefused || this.#timeLeft(client, madeAt) <= 0) throw error
+        previous = client
       } finally {
         if (--this.#running === 0 && this.#phase === 'collecting') microtask(() => this.renewed())
       }
@@ -157,13 +177,22 @@ export class WaitingCalls {
   /** Starts the calls that need not wait any longer. */
   resume(): void {
     if (this.#phase === 'collecting') return
-    const isKnown = !this.#session.isInDoubt()
-    const ready = [...this.#waiters].filter(({ isReady }) => isKnown || isReady())
+    if (this.#session.client().state === 'connecting') for (const waiter of this.#waiters) waiter.carryOver?.()
+    const ready = [...this.#waiters].filter(({ isReady }) => isReady())
     this.#phase = ready.length > 0 ? 'starting' : 'open'
     for (const waiter of ready.sort((a, b) => a.order - b.order)) {
       this.#waiters.delete(waiter)
       waiter.start()
     }
     if (ready.length > 0) microtask(() => this.resume())
+  }
+
+  /**
+   * Returns how many milliseconds a call that was made in this client's session may still wait for
+   * the next one. A page cannot tell when its network is back, so each call gets a whole session
+   * timeout. That time starts again if the server has reported the expiry, and so was within reach.
+   */
+  #timeLeft(client: Client, madeAt: number): number {
+    return client.sessionTimeout - (madeAt < client.overSince ? this.#clock.now() - madeAt : 0)
   }
 }

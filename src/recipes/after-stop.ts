@@ -1,7 +1,8 @@
-// The calls of recipes and queues in a page that has just woken. Such a page does not know yet
-// whether its session has ended, and a recipe's steps must all run in one session. So each public
-// call begins with one of these functions, before it reads `context.client`. They do nothing while
-// the page knows its session, and nothing in a context that is pinned to a session.
+// The calls of recipes and queues in a page that has just woken, or has lost its connection. Such a
+// page does not know yet whether its session has ended, and a recipe's steps must all run in one
+// session. So each public call begins with one of these functions, before it reads
+// `context.client`. They do nothing while the page knows its session, and nothing in a context that
+// is pinned to a session.
 import type { ZnodeClient } from '../client/api.ts'
 import { ownedNodes } from '../client/owned-nodes.ts'
 import { type CallKind, refusalOfWrite, type WaitingCalls, waitingCalls } from '../client/waiting-calls.ts'
@@ -15,7 +16,8 @@ function busyCalls({ client, renewed }: RecipeContext): WaitingCalls | null {
 /**
  * Runs `work` once, as soon as the page knows its session: normally synchronously, and always in
  * the order of the calls. Rejects with the signal's error, or with SessionExpired if a `write` is
- * refused (see `CallKind`). With the option `offline`, it waits for at most a session timeout.
+ * refused (see `CallKind`) or there is no connection for a session timeout. After a stop it may wait
+ * for two timeouts, except with the option `offline`.
  */
 export function inKnownSession<T>(
   context: RecipeContext,
@@ -25,7 +27,7 @@ export function inKnownSession<T>(
 ): Promise<T> {
   return (
     busyCalls(context)
-      ?.untilKnown({ kind, signal, givesUp: context.readsOffline === true })
+      ?.untilKnown({ kind, signal, isPatient: context.readsOffline !== true })
       .then(work) ?? work()
   )
 }
