@@ -13,10 +13,10 @@ import { MemoryFiles } from '../../../src/testing/memory-files.ts'
 import { keeperOf } from '../keeper/keeper-of.ts'
 import { OfflineDevice, SESSION_TIMEOUT } from '../keeper/offline-device.ts'
 import { codeOf } from '../recipes/lossy.ts'
-import { type Tab, Tabs } from '../recipes/tabs.ts'
+import { type LastingTab, Tabs } from '../recipes/tabs.ts'
 
 let tabs: Tabs
-let page: Tab & { readonly sessions: Sessions }
+let page: LastingTab
 let keeper: Keeper
 let queue: TaskQueue<AnyTasks>
 /** The same in a page that keeps running. */
@@ -394,6 +394,104 @@ describe('the first call of a woken page', () => {
   test.each(OTHERS)('$name runs although the page held a lock', async ({ prepare, expected }) => {
     await tabs.until(keeper.locks.acquire('held'))
     expect(await afterStop(LONG, await tabs.until(prepare()))).toEqual(expected)
+  })
+})
+
+describe('a call of a running page without a connection', () => {
+  const TIMEOUT = 10_000
+  const REFUSED = { code: 'SessionExpired', outcome: 'not-applied' }
+
+  /** Starts an outage of `ms` milliseconds, and returns when `passed` of them are over. */
+  async function outage(ms: number, passed: number): Promise<void> {
+    await tabs.pass(300)
+    page.goOffline(ms)
+    await tabs.server.settled()
+    await tabs.pass(passed, 500)
+    expect(keeper.state).toBe('suspended')
+  }
+  /** The page gives up its session just after the call, before it has reconnected. */
+  const beforeGivingUp = () => outage(TIMEOUT + 100, TIMEOUT - 100)
+  const beforeLearningOfExpiry = async (): Promise<void> => {
+    await outage(3000, 2900)
+    page.expire()
+  }
+
+  describe.each([
+    { end: 'the page gives up its session', disturb: beforeGivingUp },
+    { end: 'the leader reports that the session has expired', disturb: beforeLearningOfExpiry },
+  ])('just before $end', ({ disturb }) => {
+    test.each([...WRITES, ...OTHERS])('$name runs in the next session', async ({ prepare, expected }) => {
+      const call = await tabs.until(prepare())
+      await disturb()
+      expect(await tabs.until(call())).toEqual(expected)
+    })
+
+    test.each(WRITES)('$name is refused if the page held a lock', async ({ prepare }) => {
+      await tabs.until(keeper.locks.acquire('held'))
+      const call = await tabs.until(prepare())
+      await disturb()
+      await expect(tabs.until(call())).rejects.toMatchObject(REFUSED)
+    })
+
+    test('is not overtaken by the calls that are made for the next session', async () => {
+      await tabs.until(keeper.create('/n'))
+      await disturb()
+      const write = (value: string) => Promise.all([keeper.setData('/n', value), plain().put(value)])
+      const writes = [write('a')]
+      keeper.onState(({ state }) => {
+        if (state === 'lost' || state === 'connecting') writes.push(write(state))
+      })
+      await tabs.until(keeper.sync('/').then(() => Promise.all(writes)))
+      const items = await tabs.until(Promise.all(writes.map(() => plain().take().then(text))))
+      expect(items).toEqual(['a', 'lost', 'connecting'])
+      expect(text(await tabs.until(keeper.getData('/n')))).toBe('connecting')
+    })
+  })
+
+  test.each(WRITES)('$name rejects one session timeout later if the outage lasts', async ({ prepare }) => {
+    const call = await tabs.until(prepare())
+    await outage(3 * TIMEOUT, 6000)
+    const calledAt = tabs.server.now
+    await expect(tabs.until(call())).rejects.toMatchObject(REFUSED)
+    expect(tabs.server.now - calledAt).toBe(TIMEOUT)
+  })
+
+  test.each(OTHERS)('$name rejects within a session timeout, or outlasts the outage', async ({ prepare }) => {
+    const call = await tabs.until(prepare())
+    await outage(3 * TIMEOUT, 6000)
+    let code: unknown = 'pending'
+    void codeOf(call()).then((settled) => {
+      code = settled
+    })
+    await tabs.server.settled()
+    await tabs.pass(TIMEOUT, 500)
+    const afterTimeout = code
+    await tabs.pass(TIMEOUT + 1000, 500)
+    expect(code).toBe(afterTimeout)
+  })
+
+  test('is never sent after it has rejected', async () => {
+    await outage(TIMEOUT + 7000, 6000)
+    const codes = await tabs.until(Promise.all([keeper.create('/n'), setCell(), addTask()].map(codeOf)))
+    await tabs.until(keeper.connected())
+    await tabs.pass(1000)
+    const left = await tabs.until(Promise.all([other.exists('/n'), cell().get(), taskCount()]))
+    expect({ codes, left }).toEqual({ codes: Array(3).fill('SessionExpired'), left: [null, null, 0] })
+  })
+
+  test('runs in the next session with the option `offline` too, and reads do not wait for it', async () => {
+    await tabs.until(other.cell('c').set(1))
+    const device = new OfflineDevice(tabs.server, page)
+    const offline = device.open()
+    await tabs.until(offline.connected())
+    device.disconnect()
+    await tabs.pass(SESSION_TIMEOUT - 500)
+    const calls = [offline.cell('c').set(2), offline.create('/n'), offline.locks.request('x', ignore)].map(codeOf)
+    await tabs.pass(1000)
+    expect(offline.state).toBe('connecting')
+    expect(await tabs.until(offline.cell('c').get(), 500)).toMatchObject({ value: 1 })
+    device.reconnect()
+    expect(await tabs.until(Promise.all(calls))).toEqual(Array(3).fill('resolved'))
   })
 })
 
