@@ -1,7 +1,7 @@
 // Carries the calls of a page that has woken or has no connection into its current session, in the
 // order in which they were made. A call of one request is simply made, and repeated in the next
-// session if it was not applied. A call of several writes cannot be repeated, so it starts only once
-// the page knows its session: it is connected, and the session has survived the page's last stop.
+// session if it was not applied. A call of several writes cannot be repeated, so it starts only
+// once the page knows its session: it is connected, and the session has survived its last stop.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError, onAbort } from './abort.ts'
 import type { ZnodeClient } from './api.ts'
@@ -91,7 +91,7 @@ export class WaitingCalls {
     const isReady = (): boolean => {
       const current = this.#session.client()
       if (current.state === 'suspended' || current.state === 'connecting') return false
-      // A call does not wait for later stops, or it would starve in a page that is blocked repeatedly.
+      // A call does not wait for later stops, or it would starve in a repeatedly blocked page.
       return current !== client || stops.survived >= latest || !this.#session.isInDoubt()
     }
     return new Promise((resolve, reject) => {

@@ -16,8 +16,8 @@ function busyCalls({ client, renewed }: RecipeContext): WaitingCalls | null {
 /**
  * Runs `work` once, as soon as the page knows its session: normally synchronously, and always in
  * the order of the calls. Rejects with the signal's error, or with SessionExpired if a `write` is
- * refused (see `CallKind`) or there is no connection for a session timeout. After a stop it may wait
- * for two timeouts, except with the option `offline`.
+ * refused (see `CallKind`) or there is no connection for a session timeout. After a stop it may
+ * wait for two timeouts, except with the option `offline`.
  */
 export function inKnownSession<T>(
   context: RecipeContext,
