@@ -91,8 +91,23 @@ function turns(history: History, call: Call): Span[] {
   if (call.name !== 'lock') return []
   return history.calls
     .filter(({ name, at }) => name === 'lock' && at > call.since && at < call.at)
-    .filter(({ error, since }) => error === undefined || (error === NO_ANSWER && since < call.since))
+    .filter((other) => other.error === undefined || (other.error === NO_ANSWER && wasAhead(history, other, call)))
     .map(({ since, at }) => ({ cause: 'others had the lock first', from: since, to: at }))
+}
+
+/**
+ * True if a request that its page's end has interrupted was made before `call`, or has held the
+ * lock. A later request can be ahead, because after a pause the pages reconnect in any order.
+ */
+function wasAhead(history: History, unanswered: Call, call: Call): boolean {
+  if (unanswered.since < call.since) return true
+  const last = history
+    .of(unanswered.page)
+    .findLast(
+      (entry) =>
+        (entry.kind === 'granted' && entry.name === 'shared') || (entry.kind === 'answer' && entry.name === 'lock'),
+    )
+  return last?.kind === 'granted' && last.at > unanswered.since
 }
 
 /** Returns a retry for each increment that has come between this one's read and its write. */
