@@ -22,9 +22,9 @@ export interface BroadcastListener {
 }
 
 /**
- * Links pages of one browser where the port exchange fails. The pages only agree on the name of a
- * BroadcastChannel, which their workers open. An offer has no answer and no timeout of its own: a
- * busy page accepts it late, and the handshake shows whether it did.
+ * Links pages of one browser in WebKit, and where the port exchange fails. The pages only agree on
+ * the name of a BroadcastChannel, which their workers open. An offer has no answer and no timeout
+ * of its own: a busy page accepts it late, and the handshake shows whether it did.
  */
 export class BroadcastExchange {
   /**
@@ -41,16 +41,21 @@ export class BroadcastExchange {
     this.#channel.onmessage = ({ data }: MessageEvent<Sender & Body>) => {
       if (data.kind === 'enter') this.#post({ kind: 'here' })
       if (data.kind === 'offer' && data.to === self.from) listener.offered(data)
-      if (this.#members.get(data.from) === data.incarnation) return
+      if (this.reaches(data.from, data.incarnation)) return
       this.#members.set(data.from, data.incarnation)
       listener.found(data.from)
     }
     this.#post({ kind: 'enter' })
   }
 
+  /** True if this incarnation of a member has entered. */
+  reaches(member: ReplicaId, incarnation: number): boolean {
+    return this.#members.get(member) === incarnation
+  }
+
   /** Offers a link to this incarnation of a member. Returns its token, or null if that is unknown. */
   offer(to: ReplicaId, incarnation: number, attempt: number): string | null {
-    if (this.#members.get(to) !== incarnation) return null
+    if (!this.reaches(to, incarnation)) return null
     const token = crypto.randomUUID()
     this.#post({ kind: 'offer', to, attempt, token })
     return token

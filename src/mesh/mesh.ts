@@ -236,6 +236,9 @@ export class Mesh {
     switch (signal.kind) {
       case 'announce':
       case 'here':
+        // If the preparation fails, the member's next announcement repeats it.
+        if (!this.#broadcasts.reaches(signal.from, signal.incarnation))
+          this.#options.exchange?.prepareFor(signal.from).catch(swallow())
         return this.#carryOut(
           this.#dialing.announced(signal.from, signal.incarnation, now, {
             stands: signal.relays === true ? 'relays' : (signal.stands ?? null),

@@ -1,6 +1,8 @@
+import { isWebKit } from '../base/engine.ts'
 import type { ExchangeMessage } from '../base/exchange-messages.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import type { LinkEnds } from '../base/link.ts'
+import { replicaLock } from '../base/liveness-locks.ts'
 
 export type PortEnds = LinkEnds<MessagePort>
 
@@ -35,6 +37,8 @@ export interface Exchange {
    * with each restart. `attempt` numbers the connection attempt.
    */
   offer(to: ReplicaId, incarnation: number, attempt: number): Promise<Taken>
+  /** Must be called when a member that no BroadcastChannel reaches has announced itself. */
+  prepareFor(peer: ReplicaId): Promise<void>
   /** Must be called every 250 ms, to fire the timeouts. */
   ticked(): void
   close(): void
@@ -71,6 +75,10 @@ const nameOf = ({ ensemble, replica }: Self): string => `${ensemble}/${replica}`
  * (workers/exchange.ts), passes the ends of MessageChannels between them. An offer resolves with
  * `unknown` if the exchange cannot start or does not know the other page. That is so if the other
  * page is in another browser or runs an older version.
+ *
+ * In WebKit, the exchange starts only for a tab that needs it. WebKit runs a SharedWorker in the
+ * process of one of its pages, so the worker stops with that page. When that page closes, WebKit
+ * restarts the worker in another page's process, which that can crash.
  */
 export class PortExchange implements Exchange {
   onoffer: ((offer: PortOffer) => boolean) | null = null
@@ -88,11 +96,13 @@ export class PortExchange implements Exchange {
   /** Resolves with true if the exchange confirms this page's registration, null on a timeout. */
   #isKnown: Promise<boolean | null> = Promise.resolve(false)
   #askAt = Number.POSITIVE_INFINITY
+  /** True while the exchange waits for a tab that needs it. */
+  #isDeferred = isWebKit()
 
   /** `now` returns monotonic milliseconds. */
   constructor(now: () => number) {
     this.#now = now
-    this.#connect()
+    if (!this.#isDeferred) this.#connect()
   }
 
   enter(ensemble: EnsembleId, replica: ReplicaId): Promise<unknown> {
@@ -122,6 +132,17 @@ export class PortExchange implements Exchange {
     return 'silent'
   }
 
+  /** COMPAT(0.7): Without a network, only ports link its tabs. Their Web Locks reveal them. */
+  async prepareFor(peer: ReplicaId): Promise<void> {
+    if (!this.#isDeferred || this.#self === null) return
+    const lock = replicaLock({ ensemble: this.#self.ensemble, replica: peer })
+    const { held = [] } = await navigator.locks.query()
+    if (!this.#isDeferred || !held.some(({ name }) => name === lock)) return
+    this.#isDeferred = false
+    this.#connect()
+    this.#introduce()
+  }
+
   ticked(): void {
     const now = this.#now()
     for (const wait of this.#waits) if (wait.until <= now) wait.end()
@@ -129,6 +150,7 @@ export class PortExchange implements Exchange {
   }
 
   close(): void {
+    this.#isDeferred = false
     this.#leave()
     for (const wait of this.#waits) wait.end()
   }

@@ -13,6 +13,7 @@ const head = { ensemble, from: small, incarnation: 1 }
 async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
   const done: string[] = []
   const bindings: { mine: string; theirs: string }[] = []
+  const prepared: ReplicaId[] = []
   let hear: (signal: Signal) => void = () => undefined
   const clock = { now: 0 }
   const exchange: Exchange = {
@@ -23,6 +24,7 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
       attempts.push(attempt)
       return answer
     },
+    prepareFor: async (peer) => void prepared.push(peer),
     ticked: () => undefined,
     close: () => void done.push('left'),
   }
@@ -67,7 +69,7 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
     hear(signal)
     await new Promise((resolve) => setImmediate(resolve))
   }
-  return { mesh, exchange, clock, done, attempts, bindings, heard }
+  return { mesh, exchange, clock, done, attempts, bindings, prepared, heard }
 }
 
 const offerOf = (from: ReplicaId, attempt: number): PortOffer => {
@@ -148,6 +150,16 @@ it('a replica that an older release has taken over is dialed over the network', 
   await sibling(small)
   await heard({ ...head, incarnation: 2, kind: 'announce' })
   expect(done).toEqual(['entered', 'offered to 1', 'dialed'])
+})
+
+it('the exchange is prepared only for members that no BroadcastChannel reaches', async () => {
+  const { prepared, heard } = await page()
+  await sibling(small)
+  await heard({ ...head, kind: 'announce' })
+  expect(prepared).toEqual([])
+  await heard({ ...head, incarnation: 2, kind: 'announce' })
+  await heard({ ...head, from: 3 as ReplicaId, kind: 'here', to: self })
+  expect(prepared).toEqual([small, 3])
 })
 
 it('an offer is refused if this page has to dial, if a newer one was taken, and after this page was left', async () => {

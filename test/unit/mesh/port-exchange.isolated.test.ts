@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
+import { replicaLock } from '../../../src/base/liveness-locks.ts'
 import { PortExchange, type PortOffer } from '../../../src/mesh/port-exchange.ts'
 
 const ensemble = 'a'.repeat(32) as EnsembleId
@@ -11,6 +12,9 @@ let now: number
 let isFileThere: boolean
 const ports: MessagePort[] = []
 const open: PortExchange[] = []
+
+/** How many pages have connected to the SharedWorker. */
+let connections = 0
 
 /** Starts the real script again. */
 async function startExchange(): Promise<void> {
@@ -29,6 +33,7 @@ class FakeSharedWorker {
     const { port1, port2 } = new MessageChannel()
     ports.push(port1, port2)
     this.port = port1
+    connections += 1
     if (isFileThere) connect?.({ ports: [port2] })
     else setImmediate(() => this.onerror?.())
   }
@@ -36,6 +41,7 @@ class FakeSharedWorker {
 
 beforeEach(async () => {
   now = 0
+  connections = 0
   isFileThere = true
   vi.stubGlobal('SharedWorker', FakeSharedWorker)
   await startExchange()
@@ -120,4 +126,35 @@ test('pages find each other again after the browser has ended the exchange', asy
     if (i % 20 === 0) await new Promise((resolve) => setTimeout(resolve, 2))
   }
   expect(await until(here.exchange.offer(two, 1, 2))).toMatchObject({ token: there.offers[0]?.token })
+})
+
+/** Opens a page in WebKit, in whose browser the members `local` run. */
+function webKitPage(replica: ReplicaId, local: readonly ReplicaId[]): ReturnType<typeof page> {
+  const held = local.map((other) => ({ name: replicaLock({ ensemble, replica: other }) }))
+  vi.stubGlobal('navigator', { userAgent: 'AppleWebKit/605.1.15', locks: { query: async () => ({ held }) } })
+  return page(replica)
+}
+
+test('a page in WebKit starts no SharedWorker, not even for a member in another browser', async () => {
+  const here = await webKitPage(one, [one, two])
+  await here.exchange.prepareFor(three)
+  expect(await here.exchange.offer(two, 1, 1)).toBe('unknown')
+  expect(connections).toBe(0)
+})
+
+test('a page in WebKit enters the exchange once, for a tab that has no links by BroadcastChannel', async () => {
+  const older = await page(two)
+  const here = await webKitPage(one, [one, two])
+  await Promise.all([here.exchange.prepareFor(two), here.exchange.prepareFor(two)])
+  expect(connections).toBe(2)
+  expect(await here.exchange.offer(two, 1, 1)).toMatchObject({ token: older.offers[0]?.token })
+  expect(await older.exchange.offer(one, 1, 1)).toMatchObject({ token: here.offers[0]?.token })
+})
+
+test('a page in WebKit that is closed meanwhile does not enter the exchange', async () => {
+  const here = await webKitPage(one, [one, two])
+  const prepared = here.exchange.prepareFor(two)
+  here.exchange.close()
+  await prepared
+  expect(connections).toBe(0)
 })
