@@ -138,13 +138,13 @@ describe('a long wait', () => {
     expect(verdict([], call(BOB, 'lock', 20, 25), call(ANN, 'lock', 20, 25.5))).toMatchObject(breaks('long wait'))
   })
 
-  test('for the lock is explained by a later request without an answer only if that one has held the lock', () => {
+  test('for the lock is explained by the short turn of a holder whose call is interrupted', () => {
     const givenUp = [unanswered(BOB, 'lock', 20), note(BOB, 21, 'left')]
     const waiting = call(ANN, 'lock', 19.9, 21.5)
-    expect(verdict([], ...givenUp, held(BOB, 20.5, 20.9), waiting)).toEqual(excuses('lock first'))
-    expect(verdict([], ...givenUp, held(BOB, 20.5, 20.9, 'own'), waiting)).toMatchObject(breaks('long wait'))
-    const answered = [call(BOB, 'lock', 20.1, 20.3), held(BOB, 20.15, 20.25)]
-    expect(verdict([], ...givenUp, ...answered, waiting)).toMatchObject(breaks('long wait'))
+    expect(verdict([], ...givenUp, held(BOB, 20.5, 20.7), waiting)).toEqual(excuses('lock first'))
+    expect(verdict([], ...givenUp, held(BOB, 20.5, 20.7, 'own'), waiting)).toMatchObject(breaks('long wait'))
+    expect(verdict([], held(ANN, 20.5, 20.7), waiting)).toMatchObject(breaks('long wait'))
+    expect(verdict([], held(BOB, 20.5, 23), call(ANN, 'lock', 19.9, 23.1))).toMatchObject(breaks('long wait'))
   })
 
   test('for a counter is explained by one retry for each increment of others', () => {

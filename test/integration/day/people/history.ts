@@ -22,6 +22,14 @@ export interface Disturbance {
 
 export type Call = Entry & Answer
 
+/** A hold or a term that has ended. */
+export interface Hold {
+  readonly page: string
+  readonly name: string
+  readonly from: number
+  readonly to: number
+}
+
 /** The `error` of a call that has no answer. */
 export const NO_ANSWER = 'no answer'
 
@@ -46,6 +54,7 @@ export class History {
   readonly disturbances: readonly Disturbance[]
   /** A call without an answer lasts until its page ends, and until Infinity before that. */
   readonly calls: readonly Call[]
+  readonly holds: readonly Hold[]
   readonly #byPage: ReadonlyMap<string, readonly Entry[]>
 
   constructor(entries: readonly Entry[], disturbances: readonly Disturbance[]) {
@@ -53,6 +62,7 @@ export class History {
     this.disturbances = disturbances
     this.#byPage = groupBy(this.entries, ({ page }) => page)
     this.calls = [...this.#byPage.values()].flatMap(callsOfPage)
+    this.holds = [...this.#byPage.values()].flatMap(holdsOfPage)
   }
 
   of(page: string): readonly Entry[] {
@@ -96,6 +106,16 @@ export class History {
 
 const endOf = (entries: readonly Entry[]): number =>
   entries.find((entry) => entry.kind === 'note' && entry.text === 'left')?.at ?? Number.POSITIVE_INFINITY
+
+function holdsOfPage(entries: readonly Entry[]): Hold[] {
+  const grantedAt = new Map<string, number>()
+  return entries.flatMap((entry) => {
+    if (entry.kind === 'granted') grantedAt.set(entry.name, entry.at)
+    if (entry.kind !== 'ended') return []
+    const { page, name, at } = entry
+    return [{ page, name, from: grantedAt.get(name) ?? at, to: at }]
+  })
+}
 
 function callsOfPage(entries: readonly Entry[]): Call[] {
   const answers: Call[] = []

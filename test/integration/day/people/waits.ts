@@ -14,6 +14,12 @@ export const PAUSE_MS = 5000
  */
 const RETRY_MS = 750
 
+/**
+ * The release, the event and the read that hand a lock to the next page, in milliseconds. The
+ * day's holds, which make one write, take no longer.
+ */
+const HANDOVER_MS = 500
+
 export type Cause =
   | 'the leader was lost'
   | 'the server restarted'
@@ -42,6 +48,7 @@ export function explainWait(history: History, call: Call, sessionTimeout: number
   return cover(call, [
     ...pauses(history, call),
     ...turns(history, call),
+    ...holds(history, call),
     ...conflicts(history, call),
     ...leftovers(history, call, sessionTimeout),
   ])
@@ -91,23 +98,24 @@ function turns(history: History, call: Call): Span[] {
   if (call.name !== 'lock') return []
   return history.calls
     .filter(({ name, at }) => name === 'lock' && at > call.since && at < call.at)
-    .filter((other) => other.error === undefined || (other.error === NO_ANSWER && wasAhead(history, other, call)))
+    .filter(({ error, since }) => error === undefined || (error === NO_ANSWER && since < call.since))
     .map(({ since, at }) => ({ cause: 'others had the lock first', from: since, to: at }))
 }
 
 /**
- * True if a request that its page's end has interrupted was made before `call`, or has held the
- * lock. A later request can be ahead, because after a pause the pages reconnect in any order.
+ * Returns the holds of other pages during this request, each with its handover. `turns` misses a
+ * holder whose call is answered late or never, because it has left or gone offline.
  */
-function wasAhead(history: History, unanswered: Call, call: Call): boolean {
-  if (unanswered.since < call.since) return true
-  const last = history
-    .of(unanswered.page)
-    .findLast(
-      (entry) =>
-        (entry.kind === 'granted' && entry.name === 'shared') || (entry.kind === 'answer' && entry.name === 'lock'),
-    )
-  return last?.kind === 'granted' && last.at > unanswered.since
+function holds(history: History, call: Call): Span[] {
+  if (call.name !== 'lock') return []
+  return history.holds
+    .filter(({ page, name }) => page !== call.page && name === 'shared')
+    .filter(({ from, to }) => from > call.since && to < call.at)
+    .map(({ from, to }) => ({
+      cause: 'others had the lock first',
+      from: from - HANDOVER_MS,
+      to: Math.min(to, from + HANDOVER_MS),
+    }))
 }
 
 /** Returns a retry for each increment that has come between this one's read and its write. */
