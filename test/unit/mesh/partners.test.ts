@@ -35,6 +35,22 @@ describe('a voter needs links', () => {
   })
 })
 
+describe('while two members claim to lead, an observer needs links', () => {
+  const sleeper = other(1, 'leads', { open: true })
+  const successor = other(2, 'leads')
+  const following = me({ serving: true, leader: id(1), parent: id(1) })
+
+  it('to both immediately, whether or not it still follows the silent one', () => {
+    expect(chosen(following, [sleeper, successor])).toEqual([1, 2])
+    expect(chosen(me(), [sleeper, successor])).toEqual([1, 2])
+  })
+
+  it('not to one that it has failed to reach, nor if the leader lacks the capacity', () => {
+    expect(chosen(following, [sleeper, { ...successor, failures: 1 }])).toEqual([1])
+    expect(chosen(following, [sleeper, successor, ...many])).toEqual([1])
+  })
+})
+
 describe('an observer that follows a member needs links', () => {
   it('to that member and to a spare, which is not the leader', () => {
     expect(chosen(me({ serving: true, leader: id(3), parent: id(3) }), VOTERS)).toEqual([1, 3])
