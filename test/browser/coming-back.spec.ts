@@ -1,3 +1,4 @@
+import { DIALING } from '../../src/mesh/dialing-limits.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, open, settled } from './in-page.ts'
@@ -107,15 +108,14 @@ test('two browsers close simultaneously: whoever returns alone can write, or is 
   }
 })
 
-test('the broken-connection notice is resolved when a peer has left permanently', { tag: '@slow' }, async ({
+test('a peer that has left permanently causes no notice until it is forgotten', { tag: '@slow' }, async ({
   browsers,
   crash,
 }) => {
   const [holder, heir] = await together(await browsers(2), 'a friend has left')
   await crash(heir.page)
-  const notices = () => holder.page.evaluate(() => window.notices)
-  await expect
-    .poll(notices, { timeout: 90_000, intervals: [500] })
-    .toContainEqual(expect.stringMatching(`^Over: The connection to the page on ${heir.device}`))
+  await isLeftAlone(holder)
+  await holder.page.waitForTimeout(DIALING.forgetAfter + DIALING.connectWithin)
+  expect(await holder.page.evaluate(() => window.notices)).toEqual([])
   await write(holder, '/alone')
 })

@@ -118,6 +118,20 @@ test('a notice reports that a broken connection is restored', async () => {
     ])
 })
 
+test('a notice reports that a broken connection is no longer needed once its member has left', async () => {
+  await signal.close()
+  signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, linkBytesPerSecond: 0 })
+  const fails: typeof openConnection = (_initiator, _servers, listener) => {
+    setTimeout(() => listener.onclose('Connection failed.'), 50)
+    return { signal: () => undefined, close: () => undefined }
+  }
+  const [{ notices }, { member }] = await Promise.all([join(1, OURS, fails), join(2)])
+  const last = () => notices.findLast((text) => text.includes('connection to replica 2'))
+  await expect.poll(last, { timeout: 30_000 }).toMatch(/^LinkFailed: /)
+  await member.leave()
+  await expect.poll(last, { timeout: 30_000 }).toBe('Over: The connection to replica 2 is not needed any more.')
+})
+
 test('a member checks its sockets once after a gap in its ticks', async () => {
   const { member, setup } = await join(1)
   await expect.poll(() => setup.servers?.status[0]?.open).toBe(true)
