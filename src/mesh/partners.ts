@@ -96,9 +96,10 @@ export function partnersOf(
   // this observer is in another.
   if (settled && !crowded && me.leader !== null) chosen.add(me.leader)
   // Of two members that claim to lead, one has usually fallen asleep. This observer may notice that
-  // seconds after the successor, and should then have its link already.
+  // seconds after the successor, and should then have its link already. One failure is no
+  // obstacle, because closing an unneeded link counts as one.
   const claimants = others.filter(({ stands }) => stands === 'leads')
-  if (!crowded && claimants.length > 1) for (const { id, failures } of claimants) if (failures === 0) chosen.add(id)
+  if (!crowded && claimants.length > 1) for (const { id, failures } of claimants) if (failures <= 1) chosen.add(id)
   // An observer normally tries the leader first (rank 0). If `crowded`, it tries the leader last,
   // because the leader's links are limited. The leader is never the spare.
   const rank = (one: PartnerCandidate): number => Number(leads(one) === crowded)

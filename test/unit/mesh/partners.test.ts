@@ -45,8 +45,12 @@ describe('while two members claim to lead, an observer needs links', () => {
     expect(chosen(me(), [sleeper, successor])).toEqual([1, 2])
   })
 
-  it('not to one that it has failed to reach, nor if the leader lacks the capacity', () => {
-    expect(chosen(following, [sleeper, { ...successor, failures: 1 }])).toEqual([1])
+  it('also to one whose link it has closed as unneeded, which counts as a failure', () => {
+    expect(chosen(following, [sleeper, { ...successor, failures: 1 }])).toEqual([1, 2])
+  })
+
+  it('not to one that it has failed to reach twice, nor if the leader lacks the capacity', () => {
+    expect(chosen(following, [sleeper, { ...successor, failures: 2 }])).toEqual([1])
     expect(chosen(following, [sleeper, successor, ...many])).toEqual([1])
   })
 })
