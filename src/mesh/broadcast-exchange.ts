@@ -41,21 +41,22 @@ export class BroadcastExchange {
     this.#channel.onmessage = ({ data }: MessageEvent<Sender & Body>) => {
       if (data.kind === 'enter') this.#post({ kind: 'here' })
       if (data.kind === 'offer' && data.to === self.from) listener.offered(data)
-      if (this.reaches(data.from, data.incarnation)) return
+      // An evicted page that wakes still answers, after its successor has entered.
+      if (this.hasEntered(data.from, data.incarnation)) return
       this.#members.set(data.from, data.incarnation)
       listener.found(data.from)
     }
     this.#post({ kind: 'enter' })
   }
 
-  /** True if this incarnation of a member has entered. */
-  reaches(member: ReplicaId, incarnation: number): boolean {
-    return this.#members.get(member) === incarnation
+  /** True if this incarnation of a member has entered, or a later one. */
+  hasEntered(member: ReplicaId, incarnation: number): boolean {
+    return (this.#members.get(member) ?? -1) >= incarnation
   }
 
   /** Offers a link to this incarnation of a member. Returns its token, or null if that is unknown. */
   offer(to: ReplicaId, incarnation: number, attempt: number): string | null {
-    if (!this.reaches(to, incarnation)) return null
+    if (this.#members.get(to) !== incarnation) return null
     const token = crypto.randomUUID()
     this.#post({ kind: 'offer', to, attempt, token })
     return token

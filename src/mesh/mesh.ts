@@ -2,7 +2,7 @@ import { LINGER_MS } from '../base/closing-timeouts.ts'
 import { swallow } from '../base/debug.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { attemptKey } from '../base/link.ts'
-import type { Negotiation, Signal, SignalHead } from '../signaling/signal.ts'
+import type { Negotiation, Signal, SignalHead, Standing } from '../signaling/signal.ts'
 import { BroadcastExchange, type BroadcastOffer } from './broadcast-exchange.ts'
 import {
   CLOSED_BY_PEER,
@@ -237,8 +237,8 @@ export class Mesh {
       case 'announce':
       case 'here':
         // If the preparation fails, the member's next announcement repeats it.
-        if (!this.#broadcasts.reaches(signal.from, signal.incarnation))
-          this.#options.exchange?.prepareFor(signal.from).catch(swallow())
+        if (signal.broadcasts !== true && !this.#broadcasts.hasEntered(signal.from, signal.incarnation))
+          this.#preparePortsFor(signal.from).catch(swallow())
         return this.#carryOut(
           this.#dialing.announced(signal.from, signal.incarnation, now, {
             stands: signal.relays === true ? 'relays' : (signal.stands ?? null),
@@ -268,7 +268,8 @@ export class Mesh {
   #carryOut(orders: readonly MeshOrder[]): void {
     const role = this.#dialing.role
     // On the wire, a relay (an observer that serves other observers) is an observer with a flag.
-    const standing = role === 'relays' ? ({ stands: 'observes', relays: true } as const) : { stands: role }
+    const stands: Standing = role === 'relays' ? { stands: 'observes', relays: true } : { stands: role }
+    const standing: Standing = this.#options.exchange ? { ...stands, broadcasts: true } : stands
     for (const order of orders) {
       switch (order.kind) {
         case 'announce':
@@ -324,6 +325,16 @@ export class Mesh {
       const link = this.#links.get(attemptKey(peer, attempt))
       if (link !== undefined && link.route !== 'local') this.linkClosed(peer, attempt, false)
     }
+  }
+
+  /**
+   * COMPAT(0.7): Enters a deferred exchange for a tab of 0.7. An attempt that began before has gone
+   * to the network, so the dialer must start again. The signal `full` makes a tab of 0.7 do that.
+   */
+  async #preparePortsFor(peer: ReplicaId): Promise<void> {
+    if ((await this.#options.exchange?.prepareFor(peer)) !== true || !this.#open) return
+    if (this.#options.self > peer) this.#foundInBrowser(peer)
+    else this.#carryOut([{ kind: 'full', to: peer }])
   }
 
   /** Handles a link offered by another page of this browser. Returns whether it was accepted. */

@@ -37,8 +37,11 @@ export interface Exchange {
    * with each restart. `attempt` numbers the connection attempt.
    */
   offer(to: ReplicaId, incarnation: number, attempt: number): Promise<Taken>
-  /** Must be called when a member that no BroadcastChannel reaches has announced itself. */
-  prepareFor(peer: ReplicaId): Promise<void>
+  /**
+   * Must be called when a member that no BroadcastChannel reaches has announced itself. Resolves with
+   * true if this page has only now registered, and that member is in this browser.
+   */
+  prepareFor(peer: ReplicaId): Promise<boolean>
   /** Must be called every 250 ms, to fire the timeouts. */
   ticked(): void
   close(): void
@@ -133,14 +136,17 @@ export class PortExchange implements Exchange {
   }
 
   /** COMPAT(0.7): Without a network, only ports link its tabs. Their Web Locks reveal them. */
-  async prepareFor(peer: ReplicaId): Promise<void> {
-    if (!this.#isDeferred || this.#self === null) return
+  async prepareFor(peer: ReplicaId): Promise<boolean> {
+    if (!this.#isDeferred || this.#self === null) return false
     const lock = replicaLock({ ensemble: this.#self.ensemble, replica: peer })
     const { held = [] } = await navigator.locks.query()
-    if (!this.#isDeferred || !held.some(({ name }) => name === lock)) return
-    this.#isDeferred = false
-    this.#connect()
-    this.#introduce()
+    if (this.#self === null || !held.some(({ name }) => name === lock)) return false
+    if (this.#isDeferred) {
+      this.#isDeferred = false
+      this.#connect()
+      this.#introduce()
+    }
+    return (await this.#isKnown) === true
   }
 
   ticked(): void {
@@ -150,8 +156,8 @@ export class PortExchange implements Exchange {
   }
 
   close(): void {
-    this.#isDeferred = false
     this.#leave()
+    this.#self = null
     for (const wait of this.#waits) wait.end()
   }
 

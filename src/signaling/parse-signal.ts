@@ -2,7 +2,7 @@
 // Signals are the messages by which pages find each other and negotiate WebRTC connections. Each
 // names its sender (`from`), and the sender's `incarnation`, a counter of its restarts.
 import { isEnsembleId, isReplicaId } from '../base/ids.ts'
-import type { Candidate, Envelope, MemberRole, Negotiation, Signal } from './signal.ts'
+import type { Candidate, Envelope, Negotiation, Signal, Standing } from './signal.ts'
 
 /**
  * The maximum length of a WebRTC session description (SDP), in characters. One for data channels
@@ -55,7 +55,7 @@ export function parseSignal(value: unknown): Signal | null {
   const head = { ensemble, from, incarnation }
   switch (value.kind) {
     case 'announce': {
-      const role = parseRole(value)
+      const role = parseStanding(value)
       return role === null
         ? null
         : { ...head, kind: 'announce', ...role, ...(value.routine === true ? { routine: true } : {}) }
@@ -74,7 +74,7 @@ export function parseSignal(value: unknown): Signal | null {
       if (!isReplicaId(to)) return null
       if (value.kind === 'stepDown' || value.kind === 'full') return { ...head, kind: value.kind, to }
       if (value.kind === 'here') {
-        const role = parseRole(value)
+        const role = parseStanding(value)
         return role === null
           ? null
           : { ...head, kind: 'here', to, ...role, ...(value.call === true ? { call: true } : {}) }
@@ -88,18 +88,18 @@ export function parseSignal(value: unknown): Signal | null {
   }
 }
 
+/** Validates what an announcement says about its sender, and returns null for an unknown role. */
+function parseStanding(value: { readonly [field in Field]?: unknown }): Standing | null {
+  const role = parseRole(value)
+  return role !== null && value.broadcasts === true ? { ...role, broadcasts: true } : role
+}
+
 /**
  * Validates the sender's role: `stands` is the role itself, and `relays` marks an observer that can
  * serve other observers. Returns `{}` for older versions, which send no role, and null for an
  * unknown role.
  */
-function parseRole({
-  stands,
-  relays,
-}: {
-  readonly stands?: unknown
-  readonly relays?: unknown
-}): { readonly stands?: MemberRole; readonly relays?: true } | null {
+function parseRole({ stands, relays }: { readonly stands?: unknown; readonly relays?: unknown }): Standing | null {
   if (stands === undefined) return {}
   if (stands === 'observes' && relays === true) return { stands, relays }
   return stands === 'leads' || stands === 'votes' || stands === 'observes' ? { stands } : null
@@ -148,6 +148,7 @@ type Field =
   | 'tag'
   | 'stands'
   | 'relays'
+  | 'broadcasts'
   | 'call'
   | 'routine'
 

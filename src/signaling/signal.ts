@@ -36,12 +36,14 @@ export interface SignalHead {
 /** A member's role: it leads, it votes, or it does neither. Signals name it in `stands`. */
 export type MemberRole = 'leads' | 'votes' | 'observes'
 
-/** The sender's role in an announcement. Older versions omit some or all of it. */
-interface Standing {
+/** What an announcement says about its sender. Older versions omit some or all of it. */
+export interface Standing {
   /** Whether the sender leads, votes or only observes. */
   readonly stands?: MemberRole
   /** Set if the sender is an observer that can serve other observers. */
   readonly relays?: true
+  /** Set if the sender can link to the pages of its browser by BroadcastChannel. */
+  readonly broadcasts?: true
 }
 
 /**

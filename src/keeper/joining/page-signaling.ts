@@ -33,8 +33,8 @@ export async function setUpSignaling(
   options: SignalingOptions,
   notice: (code: SignalingNotice, message: string) => void,
 ): Promise<PageSignaling> {
-  // Create the exchange first, so that its SharedWorker starts in parallel with the replica's
-  // worker.
+  // Create the exchange first, so that its SharedWorker, if it uses one, starts in parallel with the
+  // replica's worker.
   const exchange = new PortExchange(() => performance.now())
   // Prefetch the WebRTC code. Links to other browsers need it. If loading fails, each connection
   // attempt retries it. COMPAT(0.7): Without SharedWorker, links to its tabs need that code too.

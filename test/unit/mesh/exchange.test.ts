@@ -10,10 +10,11 @@ const [small, self] = [1, 2] as [ReplicaId, ReplicaId]
 const head = { ensemble, from: small, incarnation: 1 }
 
 /** The page of `self`, which dials `small`. `answer`: the result of its offers. */
-async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
+async function page(answer: Taken = 'unknown', { webRtc = true, entersLate = false } = {}) {
   const done: string[] = []
   const bindings: { mine: string; theirs: string }[] = []
   const prepared: ReplicaId[] = []
+  const sent: Signal[] = []
   let hear: (signal: Signal) => void = () => undefined
   const clock = { now: 0 }
   const exchange: Exchange = {
@@ -24,7 +25,11 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
       attempts.push(attempt)
       return answer
     },
-    prepareFor: async (peer) => void prepared.push(peer),
+    prepareFor: async (peer) => {
+      prepared.push(peer)
+      await new Promise((resolve) => setImmediate(resolve))
+      return entersLate
+    },
     ticked: () => undefined,
     close: () => void done.push('left'),
   }
@@ -41,7 +46,7 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
         join: async (_, onSignal) => {
           hear = onSignal
         },
-        send: () => undefined,
+        send: (signal) => void sent.push(signal),
         prepare: async () => undefined,
         leave: () => undefined,
       },
@@ -69,7 +74,7 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
     hear(signal)
     await new Promise((resolve) => setImmediate(resolve))
   }
-  return { mesh, exchange, clock, done, attempts, bindings, prepared, heard }
+  return { mesh, exchange, clock, done, attempts, bindings, prepared, sent, heard }
 }
 
 const offerOf = (from: ReplicaId, attempt: number): PortOffer => {
@@ -107,12 +112,12 @@ it('an offer without an answer ends its attempt, because the other side may have
 })
 
 /** Enters another page of this browser, and resolves when the mesh has answered it. */
-async function sibling(from: ReplicaId) {
+async function sibling(from: ReplicaId, incarnation = 1) {
   const exchange = new BroadcastExchange()
   onTestFinished(() => exchange.close())
   const offers: BroadcastOffer[] = []
   await new Promise((found) =>
-    exchange.enter(ensemble, { from, incarnation: 1 }, { found, offered: (offer) => offers.push(offer) }),
+    exchange.enter(ensemble, { from, incarnation }, { found, offered: (offer) => offers.push(offer) }),
   )
   return { exchange, offers }
 }
@@ -160,6 +165,42 @@ it('the exchange is prepared only for members that no BroadcastChannel reaches',
   await heard({ ...head, incarnation: 2, kind: 'announce' })
   await heard({ ...head, from: 3 as ReplicaId, kind: 'here', to: self })
   expect(prepared).toEqual([small, 3])
+})
+
+it('the exchange is not prepared for a page of this release whose announcement overtakes its entry', async () => {
+  const { prepared, sent, heard } = await page()
+  await heard({ ...head, kind: 'announce', broadcasts: true })
+  expect(prepared).toEqual([])
+  expect(sent.slice(0, 2)).toMatchObject([
+    { kind: 'announce', broadcasts: true },
+    { kind: 'here', broadcasts: true },
+  ])
+})
+
+it('an evicted page that wakes does not hide its successor', async () => {
+  const { done, prepared, heard } = await page()
+  // Each one closes its channel, so that only the page can answer the next entry.
+  for (const incarnation of [2, 1]) (await sibling(small, incarnation)).exchange.close()
+  await heard({ ...head, incarnation: 2, kind: 'announce' })
+  expect(done).toEqual(['entered', 'offered to 1', 'link to 1'])
+  await heard({ ...head, incarnation: 1, kind: 'announce' })
+  expect(prepared).toEqual([])
+})
+
+it('a page that enters the exchange for a tab of 0.7 dials it again, and offers ports', async () => {
+  const { mesh, clock, done, heard } = await page('unknown', { entersLate: true })
+  await heard({ ...head, kind: 'announce' })
+  expect(done).toEqual(['entered', 'offered to 1', 'dialed'])
+  await expect.poll(() => mesh.status().linkCount).toBe(0)
+  clock.now = 1000
+  mesh.ticked()
+  expect(done.slice(3)).toEqual(['offered to 1'])
+})
+
+it('a page that enters the exchange for a tab of 0.7 makes that tab dial again', async () => {
+  const { sent, heard } = await page('unknown', { entersLate: true })
+  await heard({ ...head, from: 3 as ReplicaId, kind: 'here', to: self })
+  await expect.poll(() => sent.at(-1)).toMatchObject({ kind: 'full', to: 3 })
 })
 
 it('an offer is refused if this page has to dial, if a newer one was taken, and after this page was left', async () => {

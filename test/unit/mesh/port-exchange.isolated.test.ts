@@ -137,7 +137,7 @@ function webKitPage(replica: ReplicaId, local: readonly ReplicaId[]): ReturnType
 
 test('a page in WebKit starts no SharedWorker, not even for a member in another browser', async () => {
   const here = await webKitPage(one, [one, two])
-  await here.exchange.prepareFor(three)
+  expect(await here.exchange.prepareFor(three)).toBe(false)
   expect(await here.exchange.offer(two, 1, 1)).toBe('unknown')
   expect(connections).toBe(0)
 })
@@ -145,7 +145,8 @@ test('a page in WebKit starts no SharedWorker, not even for a member in another 
 test('a page in WebKit enters the exchange once, for a tab that has no links by BroadcastChannel', async () => {
   const older = await page(two)
   const here = await webKitPage(one, [one, two])
-  await Promise.all([here.exchange.prepareFor(two), here.exchange.prepareFor(two)])
+  expect(await Promise.all([here.exchange.prepareFor(two), here.exchange.prepareFor(two)])).toEqual([true, true])
+  expect(await here.exchange.prepareFor(two)).toBe(false)
   expect(connections).toBe(2)
   expect(await here.exchange.offer(two, 1, 1)).toMatchObject({ token: older.offers[0]?.token })
   expect(await older.exchange.offer(one, 1, 1)).toMatchObject({ token: here.offers[0]?.token })
@@ -155,6 +156,6 @@ test('a page in WebKit that is closed meanwhile does not enter the exchange', as
   const here = await webKitPage(one, [one, two])
   const prepared = here.exchange.prepareFor(two)
   here.exchange.close()
-  await prepared
+  expect(await prepared).toBe(false)
   expect(connections).toBe(0)
 })
