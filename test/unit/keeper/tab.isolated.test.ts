@@ -42,7 +42,14 @@ function pageOf(
     clients: { topic: 'clients', signaling: new PlainSignaling(medium) },
     mismatchTopic: 'mismatches',
     openMedium: () => medium,
-    exchange: { onoffer: null, enter: async () => undefined, offer: async () => 'unknown', ticked() {}, close() {} },
+    exchange: {
+      onoffer: null,
+      enter: async () => undefined,
+      offer: async () => 'unknown',
+      prepareFor: async () => false,
+      ticked() {},
+      close() {},
+    },
     iceServers,
     end: () => undefined,
   }
