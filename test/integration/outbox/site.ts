@@ -51,6 +51,7 @@ export class Site {
   losesReplies = false
   #isOnline = true
   readonly #open = new Set<ServerResponse>()
+  readonly #hanging = new Set<ServerResponse>()
   readonly #api: RequestListener
   readonly #http = createServer()
 
@@ -89,11 +90,21 @@ export class Site {
       offset: Number(headers['upload-offset']),
       status: 0,
     }
-    if (seen.offset >= this.stallsAt) return void this.stalled++
+    if (seen.offset >= this.stallsAt) {
+      this.#hanging.add(response)
+      return void this.stalled++
+    }
     if (/changes|uploads/.test(path)) this.requests.push(seen)
     response.once('close', () => Object.assign(seen, { status: response.headersSent ? response.statusCode : 0 }))
     if (this.losesReplies && seen.key !== '') response.end = () => response.destroy()
     this.#api(request, response)
+  }
+
+  /** Lets all later chunks through, and resets the connections of those that hang. */
+  endStall(): void {
+    this.stallsAt = Number.POSITIVE_INFINITY
+    for (const response of this.#hanging) response.destroy()
+    this.#hanging.clear()
   }
 
   setOnline(isOnline: boolean): void {

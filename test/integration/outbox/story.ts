@@ -55,8 +55,10 @@ export async function story(browser: Browser, site: Site): Promise<void> {
   await go('Online')
   await until(() => site.stalled > 0)
   assert.equal(answered(401)[0]?.method, 'HEAD')
-  site.stallsAt = Number.POSITIVE_INFINITY
+  // The stall outlasts both reloads. Otherwise the second tab could take over the upload, and its
+  // reload would cut a chunk at an arbitrary offset.
   for (const one of [a, b]) await one.tab.reload()
+  site.endStall()
   await arrival(TRIP, 'publish')
   const chunks = answered(204).filter(({ method }) => method === 'PATCH')
   assert.deepEqual(
