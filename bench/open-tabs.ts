@@ -12,23 +12,21 @@ import { buildPage } from '../scripts/page-build.ts'
 import { startBrowser } from '../test/browser/browser-processes.ts'
 import { chromiumArgs, findChromium } from '../test/browser/chromium.ts'
 import { cpuOfBrowser } from '../test/browser/process-cost.ts'
-import { pageOf } from '../test/fixtures/releases/releases.ts'
+import { builtFile } from '../test/fixtures/releases/built.ts'
 
 const TOP = fileURLToPath(new URL('..', import.meta.url))
 /** Today's sources are built like the releases, so that all have similar chunks. */
-const TODAY = '/out/bench-page'
+const TODAY = join(TOP, 'out/bench-page')
 
-const MODULES = {
-  today: `${TODAY}/tabkeeper.js`,
-  '0.7': `${pageOf('0.7')}tabkeeper.js`,
-  '0.6': `${pageOf('0.6')}tabkeeper.js`,
-  'Web Locks': null,
-} as const
-export type Build = keyof typeof MODULES
+const BUILDS = ['today', '0.7', '0.6', 'Web Locks'] as const
+export type Build = (typeof BUILDS)[number]
+
+/** Each build has an origin of its own, and so its own storage. */
+const hostOf = (build: Build): string => `build-${BUILDS.indexOf(build)}.localhost`
 
 /** `start` opens a keeper, and takes a lock. With a name after `#`, the page starts by itself. */
 const pageText = (build: Build): string => `<!doctype html><link rel="icon" href="data:,"><script>
-const address = ${JSON.stringify(MODULES[build])}
+const address = ${JSON.stringify(build === 'Web Locks' ? null : `/${build}/tabkeeper.js`)}
 window.notices = []
 Object.defineProperty(document, 'hidden', { get: () => 'hidden' in sessionStorage })
 Object.defineProperty(document, 'visibilityState', { get: () => (document.hidden ? 'hidden' : 'visible') })
@@ -56,12 +54,20 @@ export interface Tabs {
 }
 
 export async function startTabs(): Promise<Tabs> {
-  await buildPage(TOP, join(TOP, TODAY))
+  await buildPage(TOP, TODAY)
+  // The releases are built now, so that no measurement includes their build.
+  const folders: Readonly<Record<string, string>> = {
+    today: TODAY,
+    '0.7': builtFile('0.7', 'page'),
+    '0.6': builtFile('0.6', 'page'),
+  }
   const server = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? '/', 'http://here')
     const build = searchParams.get('build') as Build | null
     if (build !== null) return void response.writeHead(200, { 'content-type': 'text/html' }).end(pageText(build))
-    const script = await readFile(join(TOP, pathname)).catch(() => null)
+    const [, name = '', ...path] = pathname.split('/')
+    const folder = folders[name]
+    const script = folder === undefined ? null : await readFile(join(folder, ...path)).catch(() => null)
     const headers = { 'content-type': 'text/javascript', 'cache-control': 'max-age=86400, immutable' }
     response.writeHead(script === null ? 404 : 200, headers).end(script)
   })
@@ -82,9 +88,7 @@ export async function startTabs(): Promise<Tabs> {
     version: await browser.version(),
     async open(build, ensemble = '') {
       const page = await browser.newPage()
-      // Each build has an origin of its own, and so its own storage.
-      const host = `build-${Object.keys(MODULES).indexOf(build)}.localhost`
-      await page.goto(`http://${host}:${port}/?build=${build}#${ensemble}`)
+      await page.goto(`http://${hostOf(build)}:${port}/?build=${build}#${ensemble}`)
       await page.evaluate('window.started')
       return page
     },
