@@ -119,6 +119,9 @@ test('a page whose browser cannot transfer channels relays them', async ({ tabs 
 
 test('a page makes more connections over its lifetime than Chromium allows concurrently @slow', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
+  // An allocation does not make Chromium collect garbage in the first seconds after a page loads. A
+  // fast machine would reach the limit within that time, which no real page does.
+  await page.waitForTimeout(10_000)
   const made = await page.evaluate(async () => {
     const load = (path: string) => import(/* @vite-ignore */ path)
     const { openRtcConnection } = (await load(
