@@ -138,7 +138,7 @@ test('`npx vite examples` serves them from the sources @slow', async ({ openPage
   const source = await page.getByText('Source of who-is-here').evaluate((link: HTMLAnchorElement) => link.href)
   expect(await (await fetch(source)).text()).toContain("from 'tabkeeper/react'")
   expect((await fetch(`${page.url()}ocr`)).url).toBe(`${page.url()}ocr/`)
-  await page.getByText('Who is here').click()
+  await page.getByRole('link', { name: 'Who is here, with React' }).click()
   await expect(page.locator('li')).toHaveText(['Somebody (you)'])
   await page.goBack()
   await page.getByText('An outbox').click()
