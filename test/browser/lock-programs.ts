@@ -33,6 +33,13 @@ interface Observed {
   outcome: string | null
 }
 
+/** What a program has led to after one step. */
+interface Moment {
+  readonly queues: Awaited<ReturnType<typeof readQueues>>
+  readonly grants: readonly (readonly number[])[][]
+  readonly outcomes: readonly string[]
+}
+
 declare global {
   interface Window {
     played: { readonly observed: Observed; release(): void; abort(): void }[]
@@ -176,9 +183,9 @@ export async function play(
   implementation: Implementation,
   prefix: string,
   steps: readonly Step[],
-): Promise<readonly unknown[]> {
+): Promise<readonly Moment[]> {
   for (const page of pages) await page.evaluate(() => void Object.assign(window, { played: [], grants: 0 }))
-  const trace: unknown[] = []
+  const trace: Moment[] = []
   /** A request that its own burst steals may or may not have started its callback. */
   const stolenEarly = new Set<number>()
   let all: readonly Observed[] = []
@@ -209,3 +216,7 @@ export async function play(
   while (all.some(({ state }) => state === 'holding')) await take({ kind: 'release', which: 0 })
   return trace
 }
+
+/** Returns true if a shared request waits, although no exclusive one holds or is ahead of it. */
+export const withholdsSharedLock = ({ queues }: Moment): boolean =>
+  queues.some(({ held, pending }) => pending[0] === 'shared' && !held.includes('exclusive'))

@@ -1,7 +1,7 @@
 import { fc } from '../fixtures/fast-check.ts'
 import { expect, test } from './fixtures.ts'
 import { LONG_SESSION, open } from './in-page.ts'
-import { play, programs } from './lock-programs.ts'
+import { play, programs, withholdsSharedLock } from './lock-programs.ts'
 import { runWebLocks } from './web-locks-body.ts'
 
 test('the same code behaves alike on navigator.locks and keeper.locks', { tag: '@story' }, async ({ tabs }) => {
@@ -44,6 +44,18 @@ test('the same code behaves alike on navigator.locks and keeper.locks', { tag: '
   expect(results[1]).toEqual(results[0])
 })
 
+test('a shared request joins shared holders when the exclusive request before it aborts', async ({ tabs }) => {
+  const pages = await tabs(1)
+  for (const page of pages) await open(page, 'locks', LONG_SESSION)
+  const shared = { name: 'a', mode: 'shared', option: 'none', isBrief: false, throws: false } as const
+  const [before, after] = await play(pages, 'keeper', '', [
+    { kind: 'burst', tab: 0, requests: [shared, { ...shared, mode: 'exclusive', option: 'signal' }, shared] },
+    { kind: 'abort', which: 1 },
+  ])
+  expect(before?.outcomes).toEqual(['holding', 'waiting', 'waiting'])
+  expect(after?.outcomes).toEqual(['holding', 'given up', 'holding'])
+})
+
 for (const count of [1, 3]) {
   for (const { form, tag, numRuns, seed } of [
     { form: 'a few', tag: [], numRuns: 10, seed: count },
@@ -60,6 +72,9 @@ for (const count of [1, 3]) {
         // New names, so that the first requests have to create their queues.
         const prefix = `${++played}:`
         const expected = await play(pages, 'navigator', prefix, steps)
+        // Chromium can leave a shared request waiting after the exclusive one before it has
+        // aborted. Such a trace is no reference, and the test above covers the case instead.
+        fc.pre(!expected.some(withholdsSharedLock))
         expect(await play(pages, 'keeper', prefix, steps)).toEqual(expected)
       })
       // A failure that depends on timing does not shrink reliably.
