@@ -8,6 +8,7 @@ import { isPlainRead } from '../jute/plain-reads.ts'
 import { decodeResponse, type Request } from '../jute/protocol.ts'
 import type { ResponseKind, Responses } from '../jute/responses.ts'
 import { onAbort } from './abort.ts'
+import { sessionError } from './session-error.ts'
 
 /** The parameters of one call: how its reply is interpreted. `T` is the result for the caller. */
 export interface AskTerms<K extends ResponseKind, T> {
@@ -186,7 +187,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
     const outcome = this.uncertain ? 'unknown' : 'not-applied'
     const message = path === undefined ? `${code}: ${reason}` : `${code}: ${path}: ${reason}`
     this.#settled()
-    this.#reject(new KeeperError(code, message, { path, outcome, cause }))
+    this.#reject(sessionError(code, message, { path, outcome, cause }))
   }
 
   #settled(): void {

@@ -1,5 +1,5 @@
 import { isBytes, utf8 } from '../base/bytes.ts'
-import { ERROR_CODES, type ErrorCode, KeeperError } from '../base/errors.ts'
+import { ERROR_CODES, type ErrorCode, hasCode, type KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -29,6 +29,7 @@ import type { CheckNames, ClientOptions, OptionsKind } from './options.ts'
 import { ownedNodes } from './owned-nodes.ts'
 import { failure, Requests } from './requests.ts'
 import { Session } from './session.ts'
+import { sessionError } from './session-error.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
 import { checkDeletePath, multiOps, multiReadOps, multiReadResults, multiResults } from './transactions.ts'
 import { type StreamOptions, Watches } from './watches.ts'
@@ -139,6 +140,10 @@ export class Client implements ZnodeClient {
   /** The error code that ended the session. Only meaningful once it has ended. */
   get endCode(): ErrorCode {
     return this.#session.endCode
+  }
+  /** The error that the session has ended with, or null while it is alive. */
+  get endError(): KeeperError | null {
+    return this.#session.endError
   }
   /**
    * The time, by `options.clock`, at which the client gave up its session after a whole session
@@ -432,10 +437,16 @@ export class Client implements ZnodeClient {
     this.#watches.endAll(error)
   }
 
-  close(reason = 'closed by its owner'): Promise<void> {
+  /**
+   * Ends the session. Pending and later calls reject with `Closed`, or with `UpdateNeeded` if
+   * `reason` is an error with that code.
+   */
+  close(reason: string | KeeperError = 'closed by its owner'): Promise<void> {
     if (this.#closing === null) {
+      const code = hasCode(reason, 'UpdateNeeded') ? 'UpdateNeeded' : 'Closed'
+      const end = { code, reason: typeof reason === 'string' ? reason : reason.message } as const
       const closeCall = this.#requests.prepare({ kind: 'closeSession' }, { write: true, read: () => undefined })
-      this.#closing = this.#session.close(closeCall, closeCall.promise, reason)
+      this.#closing = this.#session.close(closeCall, closeCall.promise, end)
     }
     return this.#closing
   }
@@ -455,7 +466,7 @@ export class Client implements ZnodeClient {
     // the streams, after those changes have arrived.
     if (change.state === 'connected' && !this.#session.resumes) this.#watches.interrupted('resync', this.lastZxid)
     if (change.state === 'closed' || change.state === 'lost') {
-      const end = new KeeperError(this.endCode, change.reason)
+      const end = sessionError(this.endCode, change.reason)
       this.#watches.end(end)
       this.#listeners.end(end)
     }

@@ -14,6 +14,7 @@ import type { Connector, FramePipe } from './frame-pipe.ts'
 import type { MakeOfflineReads } from './offline-reads.ts'
 import { ReconnectTimer } from './reconnect-timer.ts'
 import { RequestNumbers } from './request-numbers.ts'
+import { sessionError } from './session-error.ts'
 
 /** What a session needs from its client, and what it reports to it. */
 export interface SessionTerms {
@@ -57,6 +58,12 @@ export interface SessionTerms {
    */
   readonly resumed: (all: boolean) => void
   readonly changed: (change: StateChange) => void
+}
+
+/** Why a session has ended, or is about to. */
+interface SessionEnd {
+  readonly code: FailureCode
+  readonly reason: string
 }
 
 const OLDER_SERVER = 'the page or gateway that serves this client runs an older release: reload or update it'
@@ -113,11 +120,12 @@ export class Session {
   readonly #offline: ReturnType<MakeOfflineReads> | undefined
   /** True while a flush is scheduled. */
   #flushing = false
-  #closing = false
+  /** The error for new calls, from the moment at which `close` has sent its request. */
+  #closing: SessionEnd | null = null
   /** While `suspended`, the time at which the session expires, by `clock`. */
   #deadline: number | null = null
   #cancelDeadline: (() => void) | null = null
-  #end: { readonly code: FailureCode; readonly reason: string } | null = null
+  #end: SessionEnd | null = null
   #overSince = Number.NEGATIVE_INFINITY
   /** Set while `withWaitLimit` runs. */
   #waitLimit: number | null = null
@@ -185,6 +193,11 @@ export class Session {
     return this.#end?.code ?? 'Closed'
   }
 
+  /** The error that the session has ended with, or null while it is alive. */
+  get endError(): KeeperError | null {
+    return this.#end && sessionError(this.#end.code, this.#end.reason)
+  }
+
   /**
    * When the session expired, by `clock`. −Infinity if the time is unknown, because the client only
    * learned of the end from the server afterwards.
@@ -213,7 +226,7 @@ export class Session {
    */
   submit(call: PendingCall): void {
     if (this.#end !== null) this.#endCall(call, this.#end.code, this.#end.reason)
-    else if (this.#closing) call.fail('Closed', 'the client is closing')
+    else if (this.#closing !== null) call.fail(this.#closing.code, this.#closing.reason)
     else if (this.#held.length > 0) this.#held.at(-1)?.calls.push(call)
     else {
       this.#waiting.push(call)
@@ -287,7 +300,7 @@ export class Session {
   }
 
   authenticate(scheme: string, auth: Uint8Array): Promise<void> {
-    if (this.#end !== null) return Promise.reject(new KeeperError(this.#end.code, this.#end.reason))
+    if (this.#end !== null) return Promise.reject(this.endError)
     // Send earlier calls first, because the new credentials must not apply to them.
     this.release()
     this.#fillFrame()
@@ -302,23 +315,26 @@ export class Session {
 
   /**
    * Ends the session. If there is a connection, it first sends `closeCall`, a closeSession request,
-   * and waits for `answered`, the promise of its reply.
+   * and waits for `answered`, the promise of its reply. Calls then reject with `end`.
    */
-  async close(closeCall: PendingCall, answered: Promise<unknown>, reason: string): Promise<void> {
-    if (this.#end !== null || this.#closing) return
+  async close(closeCall: PendingCall, answered: Promise<unknown>, end: SessionEnd): Promise<void> {
+    const { code, reason } = end
+    // A lost session ends once more for an update, because SessionExpired would invite a retry.
+    if (this.#state === 'lost' && code === 'UpdateNeeded') this.#end = null
+    else if (this.#end !== null || this.#closing !== null) return
     if (this.#connection === null || this.#state !== 'connected') {
-      this.finish('Closed', reason)
+      this.finish(code, reason)
       return
     }
     this.release()
     this.#waiting.push(closeCall)
     this.#fillFrame()
     this.#connection.flush()
-    this.#closing = true
+    this.#closing = code === 'Closed' ? { code, reason: 'the client is closing' } : end
     const cancel = this.#terms.clock.after(this.#timeout, () => closeCall.fail('ConnectionLoss', 'no answer'))
     await answered.catch(swallow())
     cancel()
-    this.finish('Closed', reason)
+    this.finish(code, reason)
   }
 
   /**
@@ -329,7 +345,7 @@ export class Session {
     if (this.#end !== null) return
     this.release()
     this.#end = { code, reason }
-    this.#state = code === 'Closed' ? 'closed' : 'lost'
+    this.#state = code === 'Closed' || code === 'UpdateNeeded' ? 'closed' : 'lost'
     this.#reconnect.stop()
     this.#clearDeadline()
     this.#connection?.end(reason)
@@ -337,7 +353,7 @@ export class Session {
     const waiting = this.#waiting
     this.#waiting = []
     for (const call of waiting) this.#endCall(call, code, reason)
-    this.#credentials.end(new KeeperError(code, reason))
+    this.#credentials.end(sessionError(code, reason))
     this.#report(reason)
   }
 
@@ -371,7 +387,7 @@ export class Session {
         event: (event, zxid) => {
           // The server deletes the ephemeral nodes of a closing session. Drop those events, because
           // to the session's own watches it would look as if another client had deleted the nodes.
-          if (!this.#closing && this.#cursor.isNew(event, zxid)) this.#terms.event(event, zxid)
+          if (this.#closing === null && this.#cursor.isNew(event, zxid)) this.#terms.event(event, zxid)
         },
         resumed: (all) => this.#terms.resumed(all && !this.#mustResync),
         authenticated: (err) => {
@@ -493,7 +509,7 @@ export class Session {
   #lost(reason: string, repeatable: readonly PendingCall[]): void {
     this.#connection = null
     this.release()
-    if (this.#end !== null || this.#closing) {
+    if (this.#end !== null || this.#closing !== null) {
       const { code, reason: why } = this.#end ?? { code: 'ConnectionLoss', reason }
       for (const call of [...repeatable, ...this.#waiting]) call.fail(code, why)
       return

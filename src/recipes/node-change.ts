@@ -56,7 +56,7 @@ export async function untilChange(
       signal?.addEventListener('abort', () => reject(abortError(signal)), { signal: unsubscribe.signal })
       client.onState(
         ({ state }) => {
-          const end = sessionEnd({ state })
+          const end = sessionEnd(client)
           if (end !== null) reject(end)
           else if (state === 'connected') resolve()
         },

@@ -1,26 +1,31 @@
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import type { CallOptions, ZnodeClient } from '../client/api.ts'
+import { isClosedError, sessionError } from '../client/session-error.ts'
 
 /**
  * True if the error means that the session has ended, so that no call of this client will succeed
  * again.
  */
-export const sessionIsOver = (error: unknown): boolean => hasCode(error, 'SessionExpired', 'Closed', 'AuthFailed')
+export const sessionIsOver = (error: unknown): boolean =>
+  hasCode(error, 'SessionExpired', 'AuthFailed') || isClosedError(error)
 
 /**
  * Rethrows the error of a step that follows a write which may have been applied. If the session has
  * ended, the step's own outcome `not-applied` would be wrong for the whole call.
  */
 export function rethrowAsUncertain(error: unknown): never {
-  if (!hasCode(error, 'SessionExpired', 'Closed') || error.outcome === 'unknown') throw error
-  throw new KeeperError(error.code, error.message, { path: error.path, outcome: 'unknown', cause: error })
+  if (!(hasCode(error, 'SessionExpired') || isClosedError(error)) || error.outcome === 'unknown') throw error
+  throw sessionError(error.code, error.message, { path: error.path, outcome: 'unknown', cause: error })
 }
 
 /** Returns the error for a client whose session has ended, or null while the session is alive. */
-export function sessionEnd({ state }: Pick<ZnodeClient, 'state'>): KeeperError | null {
+export function sessionEnd(
+  client: Pick<ZnodeClient, 'state'> & { readonly endError?: KeeperError | null },
+): KeeperError | null {
+  const { state } = client
   if (state === 'lost') return new KeeperError('SessionExpired')
-  return state === 'closed' ? new KeeperError('Closed') : null
+  return state === 'closed' ? (client.endError ?? new KeeperError('Closed')) : null
 }
 
 /**
