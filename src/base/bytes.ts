@@ -1,3 +1,6 @@
+import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
+import { base64, base64urlnopad } from '@scure/base'
+
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>
 }
@@ -5,9 +8,6 @@ declare class TextDecoder {
   constructor(label: string, options: { fatal: boolean; ignoreBOM: boolean })
   decode(bytes: Uint8Array): string
 }
-
-declare function btoa(binary: string): string
-declare function atob(text: string): string
 
 // These are created on first use, because Jest's jsdom lacks both, and importing the library there
 // must not throw.
@@ -94,17 +94,14 @@ export class Slab {
 
 export const EMPTY: Uint8Array<ArrayBuffer> = new Uint8Array(0)
 
-export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  let length = 0
-  for (const part of parts) length += part.length
-  const out = new Uint8Array(length)
-  let at = 0
-  for (const part of parts) {
-    out.set(part, at)
-    at += part.length
-  }
-  return out
-}
+/** Engines limit the number of arguments of a call, and a peer decides how many parts arrive. */
+const ARGUMENTS_MAX = 8192
+
+/** Copies the parts into one new array. */
+export const concat = (parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> =>
+  parts.length <= ARGUMENTS_MAX
+    ? concatBytes(...parts)
+    : concatBytes(concat(parts.slice(0, parts.length >> 1)), concat(parts.slice(parts.length >> 1)))
 
 /**
  * Compares two byte arrays in constant time for a given length, so that timing reveals nothing
@@ -117,23 +114,27 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return different === 0
 }
 
-export const toHex = (bytes: Uint8Array): string => {
-  let out = ''
-  for (const byte of bytes) out += byte.toString(16).padStart(2, '0')
-  return out
-}
+/** Encodes bytes as lowercase hexadecimal digits. */
+export const toHex = (bytes: Uint8Array): string => bytesToHex(bytes)
+
+/** Decodes hexadecimal digits. Throws if `text` is invalid. */
+export const fromHex = (text: string): Uint8Array<ArrayBuffer> => hexToBytes(text)
 
 /** Encodes bytes as padded base64 (RFC 4648). */
-export function toBase64(bytes: Uint8Array): string {
-  let binary = ''
-  for (const byte of bytes) binary += String.fromCharCode(byte)
-  return btoa(binary)
-}
+export const toBase64 = (bytes: Uint8Array): string => base64.encode(bytes)
 
-/** Decodes base64. Returns null if `text` is invalid. */
-export function fromBase64(text: string): Uint8Array<ArrayBuffer> | null {
+/** Decodes padded base64. Returns null unless `text` is exactly what `toBase64` would return. */
+export const fromBase64 = (text: string): Uint8Array<ArrayBuffer> | null => decodeOrNull(base64, text)
+
+/** Encodes bytes as base64url (RFC 4648), without padding. */
+export const toBase64Url = (bytes: Uint8Array): string => base64urlnopad.encode(bytes)
+
+/** Decodes base64url. Returns null unless `text` is exactly what `toBase64Url` would return. */
+export const fromBase64Url = (text: string): Uint8Array<ArrayBuffer> | null => decodeOrNull(base64urlnopad, text)
+
+function decodeOrNull(coder: typeof base64, text: string): Uint8Array<ArrayBuffer> | null {
   try {
-    return Uint8Array.from(atob(text), (char) => char.charCodeAt(0))
+    return coder.decode(text) as Uint8Array<ArrayBuffer>
   } catch {
     return null
   }

@@ -129,7 +129,7 @@ describe('modules.json', () => {
     const outside = product
       .filter((path) => ['base', 'jute', 'zab', 'tree', 'sessions'].includes(moduleOf(path)))
       .flatMap((path) => imported(path).map((name) => [path, name] as const))
-      .filter(([, name]) => !name.startsWith('.') && !name.startsWith('@noble/'))
+      .filter(([, name]) => !/^(?:\.|@noble\/|@scure\/|fastest-levenshtein$|p-limit$)/.test(name))
     expect(outside).toEqual([])
   })
 })
@@ -161,6 +161,7 @@ describe('files', () => {
   test('of deterministic modules read no clock and no random numbers', () => {
     const files = product.filter((path) => table.modules[moduleOf(path)]?.deterministic)
     expect(callsIn(files, /(?<![.\w])(?:Math\.random|Date\.now|performance\.now|new Date)\(\)/g)).toEqual([])
+    expect(files.filter((path) => codeImportedBy(path).includes('src/base/wait.ts'))).toEqual([])
   })
 
   test('for browsers call nothing that the oldest supported ones lack', () => {
