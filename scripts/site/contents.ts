@@ -17,7 +17,7 @@ export const REFERENCE: Readonly<Record<string, readonly string[]>> = {
   Coordination: reference('recipes', 'channels', 'web-locks', 'tabs'),
   Devices: reference('devices', 'offline', 'node-devices', 'thin-clients', 'gateways'),
   'In your application': reference('frameworks', 'react', 'testing', 'inspector'),
-  'In production': [...reference('hosting', 'security', 'disasters', 'upgrading'), 'docs/benchmarks.md'],
+  'In production': [...reference('hosting', 'security', 'disasters'), 'docs/benchmarks.md', 'CHANGELOG.md'],
 }
 
 /** The manual's table of contents: its sections with their documents, in the order of reading. */
@@ -34,36 +34,4 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
     'CONTRIBUTING.md',
     'SECURITY.md',
   ],
-}
-
-/** The guides of earlier releases that have moved, each with the page below `docs` that has its text. */
-export const MOVED_GUIDES: Readonly<Record<string, string>> = {
-  channels: 'reference/channels',
-  cli: 'reference/cli',
-  concepts: 'reference/concepts',
-  deployment: 'reference/devices#choose-a-deployment',
-  disasters: 'reference/disasters',
-  errors: 'reference/errors#errors',
-  files: 'reference/files',
-  frameworks: 'reference/frameworks',
-  gateways: 'reference/gateways',
-  guests: 'reference/guests',
-  hosting: 'reference/hosting',
-  inspector: 'reference/inspector',
-  limits: 'reference/limits',
-  node: 'reference/gateways',
-  offline: 'reference/offline',
-  places: 'reference/frameworks#where-a-keeper-can-be-opened',
-  recipes: 'reference/recipes',
-  schedules: 'reference/schedules',
-  security: 'reference/security',
-  signaling: 'reference/devices',
-  talking: 'reference/channels',
-  'task-reference': 'reference/tasks',
-  testing: 'reference/testing',
-  'thin-clients': 'reference/thin-clients',
-  turn: 'reference/hosting#turn-servers',
-  upgrading: 'reference/upgrading',
-  waiting: 'guides/troubleshooting',
-  'web-locks': 'reference/web-locks',
 }

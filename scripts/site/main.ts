@@ -7,7 +7,6 @@ import { build } from 'vitepress'
 import { CONTENTS, REFERENCE } from './contents.ts'
 import { buildExamples } from './examples.ts'
 import { pageOf, writePages } from './pages.ts'
-import { writeRedirects } from './redirects.ts'
 import { writeReference } from './reference.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
@@ -44,7 +43,6 @@ try {
   cpSync(join(here, 'vitepress'), join(pages, '.vitepress'), { recursive: true })
   writeFileSync(join(pages, '.vitepress/sidebar.json'), JSON.stringify(sidebarOf(pages)))
   await build(pages, { outDir: resolve(into, 'manual') })
-  writeRedirects(resolve(into, 'manual'))
   await buildExamples(resolve(into, 'examples'), signal)
 } finally {
   rmSync(work, { recursive: true, force: true })

@@ -3,10 +3,9 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { errorPage } from '../../scripts/error-page.ts'
-import { CONTENTS, MOVED_GUIDES } from '../../scripts/site/contents.ts'
+import { CONTENTS } from '../../scripts/site/contents.ts'
 import { ERROR_CODES } from '../../src/base/errors.ts'
 import { COPIED_FROM, codeBlocks } from '../fixtures/documents.ts'
-import { RELEASES } from '../fixtures/releases/releases.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string): string => readFileSync(join(top, path), 'utf8')
@@ -18,6 +17,7 @@ const below = (folder: string, extension: string): string[] =>
 const blocks = COPIED_FROM.flatMap(codeBlocks)
 const documents = [
   'README.md',
+  'CHANGELOG.md',
   'CONTRIBUTING.md',
   'examples/README.md',
   ...below('docs', '.md'),
@@ -65,21 +65,6 @@ test("every document is in the site's table of contents", () => {
   expect(below('docs', '.md').filter((path) => !listed.includes(path) && !/decisions\/\d/.test(path))).toEqual([])
 })
 
-test("every guide with a released example is on the site, or is forwarded to today's page", () => {
-  const released = RELEASES.flatMap((release) =>
-    [...read(`test/fixtures/releases/${release}/examples.md`).matchAll(/^## docs\/guides\/(\S+)\.md$/gm)].map(
-      ([, name = '']) => name,
-    ),
-  )
-  expect(released).toContain('talking')
-  const lost = [...released, ...Object.keys(MOVED_GUIDES)].filter((old) => {
-    const [name, anchor] = (MOVED_GUIDES[old] ?? `guides/${old}`).split('#')
-    const guide = `docs/${name}.md`
-    return !existsSync(join(top, guide)) || (anchor !== undefined && !anchorsOf(guide).includes(anchor))
-  })
-  expect(lost).toEqual([])
-})
-
 test('each guide has a program, and links to the next guide', () => {
   const { Guides: guides = [] } = CONTENTS
   expect(guides.toSorted()).toEqual(below('docs/guides', '.md').sort())
@@ -88,7 +73,7 @@ test('each guide has a program, and links to the next guide', () => {
   expect(next.map((name) => `docs/guides/${name}`)).toEqual(guides.slice(1))
 })
 
-test('jobs.md has the section "Steps", which an error of released builds names', () => {
+test('jobs.md has the section "Steps", which an error names', () => {
   expect(anchorsOf('docs/guides/jobs.md')).toContain('steps')
   expect(anchorsOf('docs/reference/jobs.md')).toContain('steps')
 })
