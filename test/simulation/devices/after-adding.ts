@@ -2,7 +2,6 @@
 // give its result, at the latest after `retry()`.
 import type { Job } from '../../../src/task-client/jobs/job-types.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_5, type Release, TODAY } from '../tasks/releases.ts'
 import { Violation } from '../violation.ts'
 import { expectedOf, Household, numberIn, type Participant, ROUND_TRIP, type Work } from './household.ts'
 import { WORK } from './scenes.ts'
@@ -24,45 +23,36 @@ interface Loss {
   readonly isAfterRun: boolean
 }
 
-/** Returns a device that stays, and whose release can run a split batch again, or -1. */
-const survivorOf = ({ devices, lost }: Loss): number =>
-  devices.findIndex(({ release }, at) => at !== lost && release !== RELEASE_0_5)
-
-/** The adding device runs today's code, because release 0.6 does not keep this promise. */
-export const lossOf = (release: fc.Arbitrary<Release>): fc.Arbitrary<Loss> =>
-  fc
-    .record({
-      work: WORK.filter(({ resultBytes }) => resultBytes > 0),
-      devices: fc.array(
-        fc.record({
-          role: fc.constantFrom('working', 'working', 'working', 'idle'),
-          speed: fc.constantFrom(0.3, 1, 3),
-          mbit: fc.constantFrom(2, 4, 20),
-          space: fc.constant(1e9),
-          release,
-        }),
-        { minLength: 2, maxLength: 3 },
-      ),
-      call: fc.constantFrom('add', 'map'),
-      adder: fc.nat(2),
-      lostAfterAdder: fc.constantFrom(0, 0, 0, 1, 2),
-      resolved: fc.constantFrom(0.2, 0.6, 1),
-      moment: fc.oneof(
-        { weight: 2, arbitrary: fc.constant({ delay: 0, isAfterRun: false }) },
-        { weight: 1, arbitrary: fc.constant({ delay: 0, isAfterRun: true }) },
-        { weight: 1, arbitrary: fc.record({ delay: fc.nat(100).map((n) => n / 100), isAfterRun: fc.boolean() }) },
-      ),
-    })
-    .map(({ devices, adder, lostAfterAdder, moment, ...rest }) => ({
-      ...rest,
-      ...moment,
-      devices: devices.map((who, at) => (at === adder ? { ...who, release: TODAY } : who)),
-      adder,
-      lost: (adder + lostAfterAdder) % devices.length,
-    }))
-    .filter(
-      (loss) => loss.adder < loss.devices.length && survivorOf(loss) >= 0 && (loss.lost > 0 || loss.devices.length > 2),
-    )
+export const LOSS: fc.Arbitrary<Loss> = fc
+  .record({
+    work: WORK.filter(({ resultBytes }) => resultBytes > 0),
+    devices: fc.array(
+      fc.record({
+        role: fc.constantFrom('working', 'working', 'working', 'idle'),
+        speed: fc.constantFrom(0.3, 1, 3),
+        mbit: fc.constantFrom(2, 4, 20),
+        space: fc.constant(1e9),
+      }),
+      { minLength: 2, maxLength: 3 },
+    ),
+    call: fc.constantFrom('add', 'map'),
+    adder: fc.nat(2),
+    lostAfterAdder: fc.constantFrom(0, 0, 0, 1, 2),
+    resolved: fc.constantFrom(0.2, 0.6, 1),
+    moment: fc.oneof(
+      { weight: 2, arbitrary: fc.constant({ delay: 0, isAfterRun: false }) },
+      { weight: 1, arbitrary: fc.constant({ delay: 0, isAfterRun: true }) },
+      { weight: 1, arbitrary: fc.record({ delay: fc.nat(100).map((n) => n / 100), isAfterRun: fc.boolean() }) },
+    ),
+  })
+  .map(({ devices, adder, lostAfterAdder, moment, ...rest }) => ({
+    ...rest,
+    ...moment,
+    devices,
+    adder,
+    lost: (adder + lostAfterAdder) % devices.length,
+  }))
+  .filter((loss) => loss.adder < loss.devices.length && (loss.lost > 0 || loss.devices.length > 2))
 
 /**
  * The simulated server's vote cannot move to another device. So if the leader is to be lost, three
@@ -90,7 +80,7 @@ export async function loseAfterAdding(household: Household, loss: Loss, marks: R
   if (lost === 0) marks['lost the leader'] = 1
   await household.pass(EXPIRED)
 
-  const survivor = survivorOf(loss)
+  const survivor = lost === 0 ? 1 : 0
   await pool.until(household.work(survivor))
   const queue = household.queueAt(survivor)
   const expected = expectedOf(work)

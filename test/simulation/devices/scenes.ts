@@ -2,7 +2,6 @@
 
 import { LIMITS } from '../../../src/base/limits.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import type { Release } from '../tasks/releases.ts'
 import { Household, LAPTOP, type Participant, ROUND_TRIP, type Work } from './household.ts'
 
 interface Visitor extends Participant {
@@ -49,11 +48,8 @@ interface Played {
   readonly runs: readonly number[]
 }
 
-async function play({ work, visitors }: Scene, release: Release, alone: number): Promise<Played> {
-  const household = await Household.open(
-    work,
-    [LAPTOP, ...visitors].map((who) => ({ ...who, release })),
-  )
+async function play({ work, visitors }: Scene, alone: number): Promise<Played> {
+  const household = await Household.open(work, [LAPTOP, ...visitors])
   const began = household.now
   for (const [at, { fate, when }] of visitors.entries()) {
     household.pool.world.after(when * alone, null, () => {
@@ -74,11 +70,11 @@ async function play({ work, visitors }: Scene, release: Release, alone: number):
  */
 export async function compare(
   scene: Scene,
-  release: Release,
+  _release?: unknown,
 ): Promise<{ alone: Played; together: Played; aim: number; bound: number }> {
   const { work, visitors } = scene
-  const alone = await play({ work, visitors: [] }, release, 0)
-  const together = await play(scene, release, alone.took)
+  const alone = await play({ work, visitors: [] }, 0)
+  const together = await play(scene, alone.took)
   const workers = visitors.filter(({ role }) => role !== 'idle')
   const bytes = 1.08 * (1.5 * work.inputBytes + work.resultBytes)
   // A lease, two transfers, a reservation and a completion take about ten round trips.

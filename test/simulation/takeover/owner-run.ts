@@ -31,11 +31,11 @@ export class OwnerRun {
   constructor(seed: number, only: readonly string[] | null) {
     const scene = new Scene(seed, seed % 5 === 0 ? 'vote at a server' : 'numbers')
     const shape = scene.world.random('shape')
-    const hasOlder = shape.is(0.2)
+    const hasTabWithoutOffer = shape.is(0.2)
     this.#scene = scene
     this.#faults = new RandomFaults(scene.world, only && new Set(only), () => this.#isCalm)
     this.#phone = Array.from({ length: shape.pick([2, 2, 3, 3, 4]) }, (_, n) =>
-      scene.addTab('phone', hasOlder && n === 1),
+      scene.addTab('phone', hasTabWithoutOffer && n === 1),
     )
     for (const browser of ['laptop', 'desktop'].slice(0, shape.pick([0, 0, 0, 1, 2]))) scene.addTab(browser, false)
   }
@@ -146,7 +146,7 @@ export class OwnerRun {
     this.#isCalm = true
     scene.apart.clear()
     scene.isolated.clear()
-    const visible = random.pick(this.#phone.filter(({ isOlder }) => !isOlder))
+    const visible = random.pick(this.#phone.filter(({ offersNoLog }) => !offersNoLog))
     scene.say(`only ${visible.name} is visible`)
     for (const tab of scene.tabs) {
       const isHidden = tab !== visible && this.#phone.includes(tab)

@@ -35,8 +35,8 @@ export interface Device {
 export interface Tab {
   readonly name: string
   readonly device: Device
-  /** True if the tab runs release 0.7, which offers no log. */
-  readonly isOlder: boolean
+  /** True if the tab does not offer its logs, as if they had journals. */
+  readonly offersNoLog: boolean
   isHidden: boolean
   isStopped: boolean
   /** True if its last worker has ended to get a better log. */
@@ -130,9 +130,16 @@ export class Scene {
     return this.#broken !== null
   }
 
-  addTab(browser: string, isOlder: boolean): Tab {
+  addTab(browser: string, offersNoLog: boolean): Tab {
     const name = `${browser}${this.tabs.length}`
-    const tab: Tab = { name, device: this.#device(browser), isOlder, isHidden: false, isStopped: false, worker: null }
+    const tab: Tab = {
+      name,
+      device: this.#device(browser),
+      offersNoLog,
+      isHidden: false,
+      isStopped: false,
+      worker: null,
+    }
     this.tabs.push(tab)
     return tab
   }
@@ -188,11 +195,11 @@ export class Scene {
   }
 
   /** True if the user must close this stopped tab: it has a log that it does not offer, or opens one. */
-  makesOthersWait({ worker, device, isOlder }: Tab): boolean {
+  makesOthersWait({ worker, device, offersNoLog }: Tab): boolean {
     const held = worker === null ? [] : device.locks.heldBy(worker)
     const logs = held.flatMap((name) => claimedBy(name) ?? [])
     const offers = (log: (typeof logs)[number]): boolean => held.some((name) => name.startsWith(offerPrefix(log)))
-    return isOlder || held.includes(bootstrapLock('takeover')) || !logs.every(offers)
+    return offersNoLog || held.includes(bootstrapLock('takeover')) || !logs.every(offers)
   }
 
   /** Returns the tag of a new `sync`. */
@@ -316,7 +323,10 @@ export class Scene {
     const { world } = this
     const url = 'wss://one/'
     const server = new LogServer({
-      ...{ url, world, isPrevious: false, processes: 1, damage: new WeakMap() },
+      url,
+      world,
+      processes: 1,
+      damage: new WeakMap(),
       limits: { perEnsemble: 1e9, inAll: 1e9, reserve: 100_000 },
       stored: (before, after) => {
         if (after.records.at(-1) !== before.records.at(-1)) this.#witnesses.stored(after)

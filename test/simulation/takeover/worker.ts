@@ -128,13 +128,13 @@ export class TabWorker implements Client {
   }
 
   /**
-   * Fences the log after about `ms` milliseconds, and offers it unless the tab runs release 0.7.
+   * Fences the log after about `ms` milliseconds, and offers it unless the tab offers none.
    */
   async #open(disk: DiskState, lock: HeldLock, ms: number): Promise<Offer | null> {
     await this.#sleep(this.#scene.world.random('opening').exp(ms))
     moveJournal(disk)
     this.opened.set(disk, ++disk.incarnation)
-    return this.tab.isOlder ? null : offerLog(this.locks, disk, lock)
+    return this.tab.offersNoLog ? null : offerLog(this.locks, disk, lock)
   }
 
   /** Tells a replica of its eviction, but often seconds late. */

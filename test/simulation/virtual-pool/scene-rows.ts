@@ -1,5 +1,4 @@
 // The jobs with files that the pool benchmark runs in virtual time.
-import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, RELEASE_0_8 } from '../tasks/releases.ts'
 import { PHOTO_BYTES, PHOTO_MS, RESULT_BYTES } from './photo-job.ts'
 import type { Participant, Scene } from './virtual-scene.ts'
 
@@ -69,12 +68,4 @@ export const SCENES: Readonly<Record<string, Scene>> = {
   slowResults: scene(each({}, { mbit: 2, mbitDown: 50 }), { resultBytes: 1e6, items: 30 }),
   weakPhone: scene(each({}, { speed: 0.1 })),
   fullPhone: scene(each({}, { space: 4e6 })),
-  worker05: scene(each({}, { release: RELEASE_0_5 })),
-  leader05: scene(each({ release: RELEASE_0_5 }, {})),
-  worker06: scene(each({}, { release: RELEASE_0_6 })),
-  leader06: scene(each({ release: RELEASE_0_6 }, {})),
-  worker07: scene(each({}, { release: RELEASE_0_7 })),
-  leader07: scene(each({ release: RELEASE_0_7 }, {})),
-  worker08: scene(each({}, { release: RELEASE_0_8 })),
-  leader08: scene(each({ release: RELEASE_0_8 }, {})),
 }

@@ -19,8 +19,6 @@ export interface ServerSite {
   readonly damage: Damage
   /** The number of processes that share the store. A connection reaches any of them. */
   readonly processes: number
-  /** The server claims to be of release 0.3, so pages append their snapshots. */
-  readonly isPrevious: boolean
   /** The topic is marked as retired. */
   isRetired?: true
   /** A fence was confirmed while the server had no complete snapshot. */
@@ -102,7 +100,7 @@ export class LogServer {
         if (confirms) this.#confirmed(wire)
         if (confirms && this.site.wasFencedEmpty && this.end !== null)
           this.site.broken(new Violation('S3', `${this.url} confirms a log that was created after the fence`))
-        send(this.site.isPrevious ? asVersion1(message) : message)
+        send(message)
       },
       unsentBytes: () => 0,
       close: () => {
@@ -161,11 +159,4 @@ function peersOf(world: World, all: ((message: PeerMessage) => void)[]): Peers {
     },
     roundTrip: () => new Promise((resolve) => world.after(100, null, resolve)),
   }
-}
-
-/** Removes the fields that a server of release 0.3 does not send. */
-function asVersion1(message: string | Uint8Array): string | Uint8Array {
-  if (typeof message !== 'string') return message
-  const { version, boundary, oldest, quota, room, damaged, bytes, idle, ...rest } = JSON.parse(message)
-  return JSON.stringify(rest.type === 'kept' ? { ...rest, bytes } : rest)
 }

@@ -106,8 +106,7 @@ export class PausesRun {
     await scene.pass(ms - (restartAt ?? 0) + 30)
 
     const isShared = [...scene.servers.values()].some(({ site }) => site.processes > 1)
-    const isOld = [...scene.servers.values()].some(({ site }) => site.isPrevious)
-    const server = restartAt !== null ? 'restarted' : isShared ? 'shared' : isOld ? 'old' : 'knowing'
+    const server = restartAt !== null ? 'restarted' : isShared ? 'shared' : 'knowing'
     const visits = coming.every((node) => !node.alive)
     if (ms === LONG_PAUSE) scene.count(`long-pause-${server}-server-${visits ? 'visitor' : 'return'}`)
     for (const node of coming) this.#wake(node)

@@ -92,7 +92,7 @@ export class WitnessRun {
   #damage({ replica, options }: Node, random: Random): void {
     const scene = this.#scene
     const { site, state } = scene.servers.get(random.pick(scene.urls)) as LogServer
-    if (replica === null || site.isPrevious) return
+    if (replica === null) return
     const { peer } = replica
     const known = state.records.findLastIndex((record) => {
       const end = readEnd(record.end)

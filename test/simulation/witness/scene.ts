@@ -115,12 +115,14 @@ export class Scene {
     this.#network = new Network(world, 1, shape.pick([1, 5, 30]))
     this.#faults = new RandomFaults(world, only === null ? null : new Set(only), () => false)
     this.urls = shape.is(0.8) ? ['wss://one/'] : ['wss://one/', 'wss://two/']
-    const isPrevious = shape.is(0.15)
-    const processes = !isPrevious && world.random('processes').is(0.3) ? 3 : 1
+    const processes = world.random('processes').is(0.3) ? 3 : 1
     if (processes > 1) this.count('shared-store')
     for (const url of this.urls) {
       const site: ServerSite = {
-        ...{ url, world, isPrevious, processes, damage: new WeakMap() },
+        url,
+        world,
+        processes,
+        damage: new WeakMap(),
         limits: { perEnsemble: ROOMY, inAll: ROOMY, reserve: RESERVE },
         stored: (before, after, wire) => this.#stored(site, before, after, wire),
         broken: (cause) => this.breaks(cause),
@@ -236,8 +238,6 @@ export class Scene {
 
   /** Sets the server's quota to anything from nothing to three times the size of its log. */
   lowerQuota({ site, state }: LogServer, random: Random): void {
-    // A page pauses for minutes after it has sent a snapshot in vain to such a server.
-    if (site.isPrevious) return
     site.limits.perEnsemble = Math.floor(
       (state.head?.bytes ?? 1000) * random.pick([0, 0.5, 1, 1.2, 3]) * random.real() * 2,
     )

@@ -30,7 +30,7 @@ interface Page {
 
 /**
  * A page changes the secret at any step, while pages and servers crash. Replicas, servers and
- * clients are the product's. The other pages are never told, like those of an older release.
+ * clients are the product's. The other pages are never told.
  *
  * - S1: the fork has every acknowledged write that the changing page's disk has as committed.
  *
