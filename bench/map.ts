@@ -1,12 +1,12 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { BrowserContext, Page } from '@playwright/test'
 import { SignalServer } from '../src/node/signal/server.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
-import { serve } from '../test/browser/serve.ts'
-import { LATEST_RELEASE, pageOf } from '../test/fixtures/releases/releases.ts'
+import { serveFolder } from '../test/integration/package/static-server.ts'
+import { KEEPER_BUILDS, type KeeperBuild, libraries } from './builds.ts'
 import { HANDLERS, type Kind, measure, offer, type Round } from './map-page.ts'
 import { machine, median } from './report.ts'
 import { SETTLED_AFTER } from './workload.ts'
@@ -16,11 +16,10 @@ const ROUNDS = 9
 const KINDS: readonly Kind[] = ['read', 'copy', 'negate']
 const WARM_UP = 40
 
-/** The path of a page with the library, and of the module that its Web Workers import. */
-const BUILDS = {
-  today: ['/test/browser/pages/blank.html', '/src/index.ts'],
-  released: [pageOf(LATEST_RELEASE), `${pageOf(LATEST_RELEASE)}tabkeeper.js`],
-} as const
+const PAGE = `<!doctype html><link rel="icon" href="data:,">
+<script type="module">window.tabkeeper = await import('./index.js')</script>`
+
+const HAS_BASELINE = KEEPER_BUILDS.includes('baseline')
 
 /** New browsers with one build of the library. */
 class Stage implements AsyncDisposable {
@@ -30,10 +29,9 @@ class Stage implements AsyncDisposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
   readonly #browsers: BrowserContext[] = []
 
-  constructor(origin: string, build: keyof typeof BUILDS = 'today') {
-    const [page, library] = BUILDS[build]
-    this.#url = origin + page
-    this.source = `import { serveTasks } from '${origin}${library}'; serveTasks(${HANDLERS})`
+  constructor(site: string, build: KeeperBuild = 'today') {
+    this.#url = `${site}${build}/index.html`
+    this.source = `import { serveTasks } from '${site}${build}/index.js'; serveTasks(${HANDLERS})`
   }
 
   async page(browser = 0): Promise<Page> {
@@ -86,55 +84,55 @@ async function threeWorkers(stage: Stage): Promise<Page> {
   return pages[2]
 }
 
-const comparedWithRelease = (today: readonly number[], released: readonly number[]): string =>
-  `${(median(today) / median(released)).toFixed(2)} times as long as ${LATEST_RELEASE}`
+const comparedWithBaseline = (today: readonly number[], baseline: readonly number[]): string =>
+  HAS_BASELINE ? `; ${(median(today) / median(baseline)).toFixed(2)} times as long as the baseline` : ''
 
 /** The two builds take turns, so that a change of the machine's speed affects both. */
-async function items(origin: string): Promise<void> {
-  await using ofToday = new Stage(origin)
-  await using ofRelease = new Stage(origin, 'released')
-  const pages = { today: await threeWorkers(ofToday), released: await threeWorkers(ofRelease) }
+async function items(site: string): Promise<void> {
+  await using ofToday = new Stage(site)
+  await using ofBaseline = new Stage(site, 'baseline')
+  const pages = { today: await threeWorkers(ofToday), baseline: HAS_BASELINE ? await threeWorkers(ofBaseline) : null }
   await sleep(SETTLED_AFTER)
   const today: number[] = []
-  const released: number[] = []
+  const baseline: number[] = []
   while (today.length < ROUNDS) {
     today.push(await pages.today.evaluate(mapNumbers, ITEMS))
-    released.push(await pages.released.evaluate(mapNumbers, ITEMS))
+    if (pages.baseline) baseline.push(await pages.baseline.evaluate(mapNumbers, ITEMS))
   }
   const seconds = today.map((ms) => (ms / 1000).toFixed(1)).join(', ')
   console.log(
-    `${ITEMS} trivial items in three tabs (target: 5 s): ${seconds} s; ${comparedWithRelease(today, released)}`,
+    `${ITEMS} trivial items in three tabs (target: 5 s): ${seconds} s${comparedWithBaseline(today, baseline)}`,
   )
 }
 
-async function timeInNewBrowser(origin: string, round: Round, build?: keyof typeof BUILDS): Promise<number> {
-  await using stage = new Stage(origin, build)
+async function timeInNewBrowser(site: string, round: Round, build?: KeeperBuild): Promise<number> {
+  await using stage = new Stage(site, build)
   const page = round.byHand === undefined ? await stage.member() : await stage.page()
   if (round.byHand === undefined) await page.evaluate(offer, { source: stage.source })
   await page.evaluate(measure, { ...round, count: WARM_UP })
   return await page.evaluate(measure, round)
 }
 
-async function files(origin: string, counts = [2000, 10_000]): Promise<void> {
+async function files(site: string, counts = [2000, 10_000]): Promise<void> {
   for (const count of counts) {
     for (const kind of KINDS) {
-      const byHand = await timeInNewBrowser(origin, { kind, count, byHand: HANDLERS })
-      const map = await timeInNewBrowser(origin, { kind, count })
-      const released = await timeInNewBrowser(origin, { kind, count }, 'released')
+      const byHand = await timeInNewBrowser(site, { kind, count, byHand: HANDLERS })
+      const map = await timeInNewBrowser(site, { kind, count })
+      const baseline = HAS_BASELINE ? [await timeInNewBrowser(site, { kind, count }, 'baseline')] : []
       console.log(
-        `${kind}, ${count} items: ${map.toFixed(2)} ms each; by hand ${byHand.toFixed(2)}; ${(map / byHand).toFixed(2)} times (target: 1.5); ${comparedWithRelease([map], [released])}`,
+        `${kind}, ${count} items: ${map.toFixed(2)} ms each; by hand ${byHand.toFixed(2)}; ${(map / byHand).toFixed(2)} times (target: 1.5)${comparedWithBaseline([map], baseline)}`,
       )
     }
   }
 }
 
 /** One browser adds and works. A second one works too, as a member or as a guest. */
-async function devices(origin: string, [count = 2000]: readonly number[] = []): Promise<void> {
+async function devices(site: string, [count = 2000]: readonly number[] = []): Promise<void> {
   for (const second of ['member', 'guest'] as const) {
-    for (const build of ['released', 'today'] as const) {
+    for (const build of KEEPER_BUILDS) {
       const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
       await using _ = { [Symbol.asyncDispose]: () => signal.close() }
-      await using stage = new Stage(origin, build)
+      await using stage = new Stage(site, build)
       const { source } = stage
       const options = { signaling: [`ws://127.0.0.1:${signal.address.port}/`], secret: crypto.randomUUID() }
       const page = await stage.member(0, options)
@@ -163,13 +161,19 @@ async function devices(origin: string, [count = 2000]: readonly number[] = []): 
 export async function benchMap(): Promise<void> {
   const [chosen, ...counts] = process.argv.slice(3)
   const load = loadavg()
-  const server = await serve()
+  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
+  for (const [build, lib] of Object.entries(await libraries())) {
+    cpSync(lib, join(folder, build), { recursive: true })
+    writeFileSync(join(folder, build, 'index.html'), PAGE)
+  }
+  const server = await serveFolder(folder)
   try {
     for (const [name, part] of Object.entries({ items, files, devices })) {
-      if ((chosen ?? name) === name) await part(server.origin, counts.length > 0 ? counts.map(Number) : undefined)
+      if ((chosen ?? name) === name) await part(server.url, counts.length > 0 ? counts.map(Number) : undefined)
     }
     console.log(machine(load, []))
   } finally {
     await server.close()
+    rmSync(folder, { recursive: true })
   }
 }

@@ -2,6 +2,7 @@
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Page } from 'puppeteer-core'
+import { KEEPER_BUILDS } from './builds.ts'
 import { type Build, startTabs, type Tabs } from './open-tabs.ts'
 import { machine, median } from './report.ts'
 
@@ -154,14 +155,14 @@ const phone: Part = async (tabs, build, report) => {
   await blank.close()
 }
 
-const WITH_LOCKS: readonly Build[] = ['Web Locks', '0.7', 'today']
+const WITH_LOCKS: readonly Build[] = ['Web Locks', ...KEEPER_BUILDS]
 const PARTS: Readonly<Record<string, readonly [Part, readonly Build[]]>> = {
   used: [used, WITH_LOCKS],
   twenty: [twenty, WITH_LOCKS],
   idle: [idle, WITH_LOCKS],
-  six: [six, ['0.7', 'today']],
-  one: [one, ['0.6', '0.7', 'today']],
-  phone: [phone, ['0.7', 'today']],
+  six: [six, KEEPER_BUILDS],
+  one: [one, KEEPER_BUILDS],
+  phone: [phone, KEEPER_BUILDS],
 }
 
 /** Runs the named parts, or all of them if there are none. */

@@ -6,19 +6,13 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { Page } from 'puppeteer-core'
-import { buildPage } from '../scripts/page-build.ts'
 import { startBrowser } from '../test/browser/browser-processes.ts'
 import { chromiumArgs, findChromium } from '../test/browser/chromium.ts'
 import { cpuOfBrowser } from '../test/browser/process-cost.ts'
-import { builtFile } from '../test/fixtures/releases/built.ts'
+import { libraries } from './builds.ts'
 
-const TOP = fileURLToPath(new URL('..', import.meta.url))
-/** Today's sources are built like the releases, so that all have similar chunks. */
-const TODAY = join(TOP, 'out/bench-page')
-
-const BUILDS = ['today', '0.7', '0.6', 'Web Locks'] as const
+const BUILDS = ['today', 'baseline', 'Web Locks'] as const
 export type Build = (typeof BUILDS)[number]
 
 /** Each build has an origin of its own, and so its own storage. */
@@ -26,7 +20,7 @@ const hostOf = (build: Build): string => `build-${BUILDS.indexOf(build)}.localho
 
 /** `start` opens a keeper, and takes a lock. With a name after `#`, the page starts by itself. */
 const pageText = (build: Build): string => `<!doctype html><link rel="icon" href="data:,"><script>
-const address = ${JSON.stringify(build === 'Web Locks' ? null : `/${build}/tabkeeper.js`)}
+const address = ${JSON.stringify(build === 'Web Locks' ? null : `/${build}/index.js`)}
 window.notices = []
 Object.defineProperty(document, 'hidden', { get: () => 'hidden' in sessionStorage })
 Object.defineProperty(document, 'visibilityState', { get: () => (document.hidden ? 'hidden' : 'visible') })
@@ -54,13 +48,7 @@ export interface Tabs {
 }
 
 export async function startTabs(): Promise<Tabs> {
-  await buildPage(TOP, TODAY)
-  // The releases are built now, so that no measurement includes their build.
-  const folders: Readonly<Record<string, string>> = {
-    today: TODAY,
-    '0.7': builtFile('0.7', 'page'),
-    '0.6': builtFile('0.6', 'page'),
-  }
+  const folders: Readonly<Record<string, string>> = await libraries()
   const server = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? '/', 'http://here')
     const build = searchParams.get('build') as Build | null

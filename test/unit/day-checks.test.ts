@@ -81,7 +81,6 @@ describe('a rejection', () => {
     ['of such a write, after another has succeeded', [...away(), ...lost, ...call('add', 23_001, 23_002, EXPIRED)], 1],
     ['of a lock request of a woken holder', [...away(), ...lost, ...call('lock', 20_020, 21_000, EXPIRED)], 1],
     ['of a read of a woken holder', [...away(), ...lost, ...call('read', 20_020, 21_000, EXPIRED)], 1],
-    ['of a read of a woken older page', [note(0, 'older'), ...away(), ...call('read', 20_020, 21_000, EXPIRED)], 0],
     ['after a freeze, without holds', [note(1, 'frozen'), note(2, 'resumed'), ...call('add', 3, 4, EXPIRED)], 1],
   ])('%s', (_, entries, violations) => {
     expect(check(entries.map((entry) => ({ ...entry, watched: 0 })))).toHaveLength(violations)

@@ -216,7 +216,7 @@ export function summarizeStops(entries: readonly Entry[], switches: number): str
     .sort((a, b) => a - b)
   return [
     `returns from a stop: ${returns('stopped')} with company, ${returns('stopped alone')} alone, ${returns('stopped as the only page')} as the only page`,
-    `${notes(/^busy while hidden$/).length} blocks of a hidden page, ${notes(/^older$/).length} pages of an older release`,
+    `${notes(/^busy while hidden$/).length} blocks of a hidden page`,
     `${pages.flatMap(({ waits }) => waits).length} waits for a stopped tab in ${switches} switches`,
     `${opens.filter(({ at, since }) => at - since <= 3000).length} of ${opens.length} new pages had written their session within 3 s`,
     `beside a stopped tab, the shown tab's first write took a median of ${firstWrites[firstWrites.length >> 1] ?? '?'} ms (${firstWrites.length} returns)`,

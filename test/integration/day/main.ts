@@ -1,5 +1,5 @@
 // `npm run test:day -- [--seeds A-B] [--actions N] [--vote tabs,server] [--engine firefox|webkit]
-// [--release 0.7] [--beside 0.8] [--no-exchange] [--session-timeout MS] [--stop]`
+// [--no-webrtc] [--session-timeout MS] [--stop]`
 // A black-box test of everyday browsing, in which every error is a failure: see docs/testing.md.
 //
 // Browsers impose these limits, which docs/reference/tabs.md lists too:
@@ -21,8 +21,6 @@ import { SignalServer } from '../../../src/node/signal/server.ts'
 import { chromiumArgs, findWholeChromium } from '../../browser/chromium.ts'
 import { AWAKE } from '../../browser/puppets.ts'
 import { buildPackage } from '../../fixtures/prebuilt.ts'
-import { HAS_HISTORY, reportSkipped } from '../../fixtures/releases/built.ts'
-import { RELEASES } from '../../fixtures/releases/releases.ts'
 import type { Browser } from '../engines/browser.ts'
 import { ENGINES, launch } from '../engines/engines.ts'
 import { within } from '../engines/trail.ts'
@@ -39,7 +37,6 @@ import {
   timeOf,
   type Violations,
 } from './checks.ts'
-import { leaveOlderLog, OLDER_COUNTER } from './older-log.ts'
 import type { Totals } from './page.ts'
 import { serveSite } from './site.ts'
 import { User } from './user.ts'
@@ -56,9 +53,7 @@ const { values } = parseArgs({
     actions: { type: 'string', default: '100' },
     vote: { type: 'string', default: 'tabs,server' },
     engine: { type: 'string', default: 'chromium' },
-    release: { type: 'string' },
-    beside: { type: 'string' },
-    'no-exchange': { type: 'boolean', default: false },
+    'no-webrtc': { type: 'boolean', default: false },
     'session-timeout': { type: 'string', default: '10000' },
     stop: { type: 'boolean', default: false },
   },
@@ -67,8 +62,6 @@ const [from = Number.NaN, to = from] = values.seeds.split('-').map(Number)
 const actions = Number(values.actions)
 const sessionTimeout = Number(values['session-timeout'])
 const votes = values.vote.split(',')
-const release = RELEASES.find((one) => one === values.release)
-const beside = RELEASES.find((one) => one === values.beside)
 const engine = ENGINES.find(({ name }) => values.engine !== 'chromium' && name.toLowerCase().startsWith(values.engine))
 
 function refuse(problem: string): never {
@@ -79,8 +72,6 @@ if (!(from <= to)) refuse('--seeds takes a number or a range such as 1-10.')
 if (!(actions > 0 && sessionTimeout > 0)) refuse('--actions and --session-timeout take positive numbers.')
 if (!votes.every((vote) => vote === 'tabs' || vote === 'server')) refuse('--vote takes some of tabs,server.')
 if (!['chromium', 'firefox', 'webkit'].includes(values.engine)) refuse('--engine takes chromium, firefox or webkit.')
-if (release !== values.release) refuse(`--release takes one of: ${RELEASES.join(', ')}`)
-if (beside !== values.beside) refuse(`--beside takes one of: ${RELEASES.join(', ')}`)
 if (values.stop && values.engine === 'firefox') refuse('--stop needs Chromium or WebKit.')
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
@@ -112,18 +103,13 @@ async function act(user: User, rules: Rules): Promise<void> {
   }
 }
 
-async function play(user: User, vote: string, rules: Rules, hasOlderLog: boolean): Promise<Violations> {
+async function play(user: User, vote: string, rules: Rules): Promise<Violations> {
   await within(user.open())
   await within(user.run(vote === 'server' ? 'day.giveVoteToServer()' : 'day.use()'))
   await act(user, rules)
   await within(user.tidyUp())
   await within(user.run('day.finish()'))
   await within(user.collect())
-  if (hasOlderLog) {
-    const { counters } = (await within(user.run(`day.totals(['${OLDER_COUNTER.name}'])`))) as Totals
-    if (counters[OLDER_COUNTER.name] !== OLDER_COUNTER.total)
-      return { 'the journal of 0.7 is taken into the log': [JSON.stringify(counters)] }
-  }
   const entries = [...user.entries.values()]
   const read = `day.totals(${JSON.stringify([...new Set(inputsOf(entries, 'count'))])})`
   // The last page may still be running the tasks of closed ones.
@@ -144,14 +130,8 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   const server =
     vote === 'server' ? await SignalServer.start({ listen, keep: join(folder, 'keep'), firstStart: true }) : null
   const group = server && { signaling: [`ws://127.0.0.1:${server.address.port}`] }
-  const wantsOlderLog = values.stop && engine === undefined && vote === 'tabs'
-  if (wantsOlderLog && !HAS_HISTORY) reportSkipped('the start from a log of 0.7')
-  const hasOlderLog = wantsOlderLog && HAS_HISTORY
   const site = await serveSite(join(folder, 'site'), {
-    release,
-    beside,
-    hasOlderLog,
-    hasExchange: !values['no-exchange'],
+    hasWebRtc: !values['no-webrtc'],
     options: { ensemble: 'day', sessionTimeout, ...group },
     linksNeedMainThread: server !== null || values.engine === 'webkit',
   })
@@ -160,11 +140,9 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   const browser = await (engine?.start(profile) ?? startChromium(profile, seed))
   browser.onlog = log
   try {
-    if (hasOlderLog) await within(leaveOlderLog(browser, site.url))
     const habits = {
       hiddenTabs: values.stop ? 'stopped' : 'frozen',
       sessionTimeout,
-      hasOlderPages: beside !== undefined,
     } as const
     const rules = {
       sessionTimeout,
@@ -172,9 +150,7 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
       blocksVoters: values.engine === 'webkit' && vote === 'tabs',
     }
     const user = new User(browser, site.url, seed, habits, (line) => log(`USER ${line}`))
-    const ending = await play(user, vote, rules, hasOlderLog).catch(
-      (error): Violations => ({ 'the day ends': [String(error)] }),
-    )
+    const ending = await play(user, vote, rules).catch((error): Violations => ({ 'the day ends': [String(error)] }))
     await within(user.collect()).catch((error) => log(`The last entries are missing: ${error}`))
     const entries = [...user.entries.values()].sort((a, b) => a.at - b.at)
     for (const { at, page, ...rest } of entries) log(`${page} ${JSON.stringify(rest)}`, at)
@@ -195,7 +171,7 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   }
 }
 
-if (release === undefined) await buildPackage()
+await buildPackage()
 mkdirSync('out', { recursive: true })
 const results: boolean[] = []
 for (let seed = from; seed <= to; seed++) for (const vote of votes) results.push(await runDay(seed, vote))

@@ -13,7 +13,6 @@ export type Exemption =
   | 'calls in flight at a stop, not applied'
   | 'calls in flight when a page froze, was left or was blocked'
   | 'refused writes of a woken holder'
-  | 'first calls of a woken page of an older release'
   | 'holds and sessions lost by an absence'
   | 'holds lost in a wait for a stopped tab'
   | 'losses beside a blocked voter'
@@ -57,7 +56,6 @@ export class PageHistory {
   readonly losses: readonly Loss[]
   readonly waits: Wait[] = []
   readonly #notes: readonly Note[]
-  readonly #isOlder: boolean
   /** For each absence, the times between which no hold of the page counts. */
   readonly #pauses: readonly { readonly from: number; readonly to: number }[]
 
@@ -71,7 +69,6 @@ export class PageHistory {
       (entry): entry is Loss => entry.kind === 'aborted' || (entry.kind === 'answer' && entry.error !== undefined),
     )
     this.#notes = entries.filter((entry): entry is Note => entry.kind === 'note')
-    this.#isOlder = this.notes(/^older$/).length > 0
     this.#readAbsences()
     this.#readHolds(entries)
     this.#readWaits()
@@ -131,7 +128,6 @@ export class PageHistory {
     }
     const woken = absences.filter((absence) => absence.to <= since && since < this.#recoveredAt(absence))
     if (woken[0] === undefined || !error.startsWith('SessionExpired:')) return null
-    if (this.#isOlder) return 'first calls of a woken page of an older release'
     const { from } = woken[0]
     const hasHeld = this.holds.some(({ granted, endedAt }) => granted.at < at && endedAt > from)
     return hasHeld && WRITES.test(name) && outcome === 'not-applied' ? 'refused writes of a woken holder' : null
@@ -149,8 +145,8 @@ export class PageHistory {
   /** Returns from when the page's holds count again. */
   #countsFrom(absence: Absence): number {
     const { kind, to } = absence
-    // No event tells the keeper of a block, and older releases do not act on being shown.
-    if (kind === 'blocked' || (this.#isOlder && kind.startsWith('stopped'))) return this.#recoveredAt(absence)
+    // No event tells the keeper of a block.
+    if (kind === 'blocked') return this.#recoveredAt(absence)
     if (!kind.startsWith('stopped')) return to
     const answeredAt = this.answers.find(({ name, since }) => since >= to && name !== 'release')?.at ?? Infinity
     return kind === 'stopped' ? Math.min(answeredAt, this.#shownAfter(absence)) : answeredAt

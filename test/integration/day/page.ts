@@ -4,8 +4,6 @@ import type { FencingToken, Keeper, KeeperError, KeeperOpenOptions, LockLostErro
 
 export interface Settings {
   readonly library: string
-  /** The library of the pages whose address has the parameter `older`. */
-  readonly olderLibrary?: string
   readonly options: KeeperOpenOptions
   /** If true, a page with a blocked main thread counts as stopped. */
   readonly linksNeedMainThread: boolean
@@ -56,7 +54,7 @@ export interface Totals {
  * Starts the application, and returns what the user can do with it. With `lock=no` in its address,
  * the page neither holds a lock of its own nor runs for leader.
  */
-export function application({ library, olderLibrary, options, linksNeedMainThread }: Settings) {
+export function application({ library, options, linksNeedMainThread }: Settings) {
   const parameters = new URLSearchParams(location.search)
   const page = `${parameters.get('page')}-${crypto.randomUUID().slice(0, 4)}`
   const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
@@ -300,9 +298,7 @@ export function application({ library, olderLibrary, options, linksNeedMainThrea
     })
   }
 
-  const isOlder = olderLibrary !== undefined && parameters.has('older')
-  if (isOlder) record({ kind: 'note', text: 'older' })
-  const loading = import(isOlder ? olderLibrary : library)
+  const loading = import(library)
   const opened = open()
   let isEvening = false
   void (async () => {

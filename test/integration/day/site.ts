@@ -2,8 +2,6 @@ import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { SWITCH_ON } from '../../browser/debug-log.ts'
-import { builtFile } from '../../fixtures/releases/built.ts'
-import type { Release } from '../../fixtures/releases/releases.ts'
 import { type Site, serveFolder } from '../package/static-server.ts'
 import { application, type Settings } from './page.ts'
 
@@ -17,28 +15,19 @@ const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,
 const STAY_OUT_OF_CACHE = `if (navigator.userAgent.includes('Firefox/'))
   navigator.locks.request('uncached', { mode: 'shared' }, () => new Promise(() => {}))`
 
-export interface SiteOptions extends Omit<Settings, 'library' | 'olderLibrary'> {
-  /** The default is today's build. */
-  readonly release: Release | undefined
-  /** The release that some pages run instead. */
-  readonly beside?: Release | undefined
-  readonly hasExchange: boolean
-  /** If true, the site also has the library of 0.7, which writes that log. */
-  readonly hasOlderLog: boolean
+export interface SiteOptions extends Omit<Settings, 'library'> {
+  readonly hasWebRtc: boolean
 }
 
 /** Serves `index.html`, which runs the application, and `elsewhere.html`, which has no keeper. */
 export function serveSite(folder: string, options: SiteOptions): Promise<Site> {
-  const { release, beside, hasExchange, hasOlderLog, ...rest } = options
-  cpSync(release ? builtFile(release, 'page') : join(TOP, 'lib'), join(folder, 'lib'), { recursive: true })
-  if (hasOlderLog) cpSync(builtFile('0.7', 'page'), join(folder, '0.7'), { recursive: true })
-  if (beside) cpSync(builtFile(beside, 'page'), join(folder, 'older'), { recursive: true })
-  const library = release ? './lib/tabkeeper.js' : './lib/index.js'
-  const settings: Settings = { ...rest, library, olderLibrary: './older/tabkeeper.js' }
+  const { hasWebRtc, ...rest } = options
+  cpSync(join(TOP, 'lib'), join(folder, 'lib'), { recursive: true })
+  const settings: Settings = { ...rest, library: './lib/index.js' }
   const script = [
     SWITCH_ON,
     STAY_OUT_OF_CACHE,
-    hasExchange ? '' : 'delete window.SharedWorker; delete window.RTCPeerConnection',
+    hasWebRtc ? '' : 'delete window.RTCPeerConnection',
     // A duplicated tab starts with a copy of the session storage.
     'if (location.hash) Object.assign(sessionStorage, JSON.parse(decodeURIComponent(location.hash.slice(1))))',
     // tsx wraps functions in this helper.

@@ -22,8 +22,6 @@ export interface Habits {
   readonly hiddenTabs: HiddenTabs
   /** In milliseconds. */
   readonly sessionTimeout: number
-  /** If true, every third page runs an older release. */
-  readonly hasOlderPages: boolean
 }
 
 /** Each action is drawn from a deck of these cards, so that a short day has all of them too. */
@@ -223,7 +221,6 @@ export class User {
   async #returnLate(): Promise<void> {
     const left = await this.#switchWithoutStop()
     left.suspension?.stopAfter(LINKED_MS)
-    // The session of an older release lasts longer by a takeover.
     await this.#read(LINKED_MS + this.#longAway + 1500)
     await this.#show(left)
   }
@@ -283,8 +280,7 @@ export class User {
     const number = this.#pages++
     // Only the writes of a page without holds must all succeed after a stop.
     const lock = this.#stopsTabs && number % 4 >= 2 ? '&lock=no' : ''
-    const older = this.#habits.hasOlderPages && number % 3 === 1 ? '&older' : ''
-    await tab.goto(`${this.#url}${file}.html?page=${name}p${number}${lock}${older}${hash}`)
+    await tab.goto(`${this.#url}${file}.html?page=${name}p${number}${lock}${hash}`)
   }
 
   async #show(shown: OpenTab): Promise<void> {

@@ -1,11 +1,9 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
-// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs|space] [--engine webkit|firefox]
-// [--older A,B,G]`
+// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs|space] [--engine webkit|firefox]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { serve } from '../../browser/serve.ts'
-import { HAS_HISTORY, reportSkipped } from '../../fixtures/releases/built.ts'
 import { MUTANTS } from '../../simulation/mutants.ts'
 import { ENGINES } from '../engines/engines.ts'
 import { HOSTS } from '../servers/hosts.ts'
@@ -24,7 +22,6 @@ const { values } = parseArgs({
     store: { type: 'string', default: 'leveldb' },
     workload: { type: 'string', default: 'tree' },
     engine: { type: 'string' },
-    older: { type: 'string' },
     only: { type: 'string' },
     mutant: { type: 'string' },
   },
@@ -51,13 +48,6 @@ if (!(from <= to && seconds > 0))
 if (!hasJobs && values.workload !== 'tree') refuse('--workload takes tree, jobs or space.')
 if (values.engine !== undefined && !(hasJobs && engine))
   refuse('--engine takes webkit or firefox, and needs --workload jobs.')
-const older = values.older?.split(',')
-if (older && !(hasJobs && !engine && older.every((name) => ['A', 'B', 'G'].includes(name))))
-  refuse('--older takes some of A,B,G, and needs --workload jobs without --engine.')
-if (older && !HAS_HISTORY) {
-  reportSkipped('the devices of the latest release')
-  process.exit(0)
-}
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
 if (!(store in HOSTS)) refuse(`--store takes one of: ${Object.keys(HOSTS).join(', ')}`)
@@ -68,10 +58,10 @@ if (values.mutant !== undefined && mutant === undefined)
 const site = await serve(mutant && { mutant })
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
-  const file = `out/nemesis-${values.workload}-${values.engine ?? store}${older ? `-older-${older.join('')}` : ''}-${seed}.log`
+  const file = `out/nemesis-${values.workload}-${values.engine ?? store}-${seed}.log`
   mkdirSync('out', { recursive: true })
   writeFileSync(file, '')
-  const pool = hasJobs ? new Pool(site.origin, engine ? { engine } : { server: HOSTS[store]() }, older) : null
+  const pool = hasJobs ? new Pool(site.origin, engine ? { engine } : { server: HOSTS[store]() }) : null
   // A run that hangs and is killed leaves its log too.
   if (pool) pool.ontrace = (line) => appendFileSync(file, `${line}\n`)
   const { violations, summary, trace } = pool

@@ -7,7 +7,6 @@ import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
 import { blocksOf } from '../../fixtures/documents.ts'
 import { freePorts, HOST } from '../../fixtures/free-ports.ts'
 import { drawPhotos } from '../../fixtures/photos.ts'
-import { exampleOf } from '../../fixtures/releases/examples.ts'
 import { Shell } from './shell.ts'
 import { serveFolder } from './static-server.ts'
 
@@ -15,12 +14,6 @@ const expect = hasty.configure({ timeout: 60_000 })
 
 /** The witness starts about 2 s after the invitation, and gets the vote a second later. */
 const VOTE_MOVES_MS = 8000
-
-/** The blocks of the tutorial of 0.7 that are the files of its first two steps, and Vite's config. */
-const RELEASED_STEPS = [
-  [2, 3, 4, 5, 6, 11],
-  [8, 9],
-]
 
 async function device(browser: Browser, url: string, userAgent = 'Desktop'): Promise<Page> {
   const page = await browser.newPage({ ignoreHTTPSErrors: true, userAgent })
@@ -105,21 +98,6 @@ export async function checkTutorial(tarball: string, folder: string): Promise<vo
     expect(await type(/([\s\S]*)^finished/m)).not.toContain('chunks are larger')
     const site = await serveFolder(join(project, 'dist'))
     await twoDevices(browser, site.url).finally(() => site.close())
-
-    // The files of the released tutorial still work, with the handler in the page and in a Worker.
-    for (const numbers of RELEASED_STEPS) {
-      for (const number of numbers) save(exampleOf(`0.7 tutorial.md ${number}`))
-      blocks.push('npx vite build && ')
-      await type(/^finished/m)
-      const released = await serveFolder(join(project, 'dist'))
-      try {
-        const old = await device(browser, released.url)
-        await convert(2, old)
-        await old.close()
-      } finally {
-        await released.close()
-      }
-    }
   } finally {
     await browser.close()
     for (const shell of shells) await shell.close()

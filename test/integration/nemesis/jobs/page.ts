@@ -49,32 +49,15 @@ export async function probe(): Promise<void> {
 
 export const abortTransactions = async (): Promise<void> => strike('abort')
 
-interface Identity {
-  readonly name: string
-  /** The address of a released library, which replaces today's. */
-  readonly library: string | undefined
-}
-
-async function become({ name, library }: Identity): Promise<void> {
+export async function beMember({ name, server }: { name: string; server: string | undefined }): Promise<void> {
   tabName = name
-  if (library) Object.assign(window, { tabkeeper: await import(/* @vite-ignore */ library) })
-}
-
-export async function beMember({ server, ...identity }: Identity & { server: string | undefined }): Promise<void> {
-  await become(identity)
   const options = server
     ? { secret: 'a secret of 16 bytes or more', signaling: [server] }
     : { worker: () => faultyWorker() }
   window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'jobs', ...options, onNotice })
   window.keeper.addEventListener('state', ({ detail }) => say(`${detail.state}: ${detail.reason}`))
   const services = await Promise.all([
-    // The Web Worker has today's code, so a released page runs the handler itself.
-    identity.library
-      ? queue().worker({ file }, { slots: 1, speculative: true })
-      : queue().worker(new URL('/test/integration/nemesis/jobs/worker.ts', location.href), {
-          slots: 1,
-          speculative: true,
-        }),
+    queue().worker(new URL('/test/integration/nemesis/jobs/worker.ts', location.href), { slots: 1, speculative: true }),
     queue().worker({ short }, { speculative: true }),
     ...(server ? [queue().serveGuests()] : []),
   ])
@@ -86,8 +69,8 @@ export const inviteMember = (): Promise<string> => window.keeper.invitation()
 export const invite = (): Promise<string> =>
   window.keeper.invitation({ role: 'worker', queue: 'work', tasks: ['file', 'short'] })
 
-export async function beGuest({ link, ...identity }: Identity & { link: string }): Promise<void> {
-  await become(identity)
+export async function beGuest({ name, link }: { name: string; link: string }): Promise<void> {
+  tabName = name
   await window.tabkeeper.workFor(link, { file, short }, { slots: 2, onNotice })
 }
 

@@ -1,5 +1,4 @@
 import { Lifetime } from '../../../../src/base/lifetime.ts'
-import { LATEST_RELEASE, pageOf } from '../../../fixtures/releases/releases.ts'
 import type { Engine } from '../../engines/engines.ts'
 import type { ServerHost } from '../../servers/hosts.ts'
 import { chromiumBrowser, engineBrowser, type JobBrowser, type JobPage } from './browsers.ts'
@@ -56,17 +55,10 @@ export class Pool {
   /** Is called with each new line of `trace`. */
   ontrace: (line: string) => void = () => undefined
   readonly #began = performance.now()
-  readonly #older: readonly string[]
   #link = ''
   #opened = 0
 
-  /** `older` has the names of the devices that run the latest release instead of today's code. */
-  constructor(
-    origin: string,
-    setting: { readonly server: ServerHost } | { readonly engine: Engine },
-    older: readonly string[] = [],
-  ) {
-    this.#older = older
+  constructor(origin: string, setting: { readonly server: ServerHost } | { readonly engine: Engine }) {
     const device = (name: string): Device => {
       const onlog = (line: string): void => this.#heard(line)
       const browser =
@@ -116,11 +108,10 @@ export class Pool {
     device.tabs.add(tab)
     page.onerror = (error) => this.#heard(`${tab.name} Uncaught: ${error}`)
     const { name } = tab
-    const library = this.#older.includes(device.name) ? `${pageOf(LATEST_RELEASE)}tabkeeper.js` : undefined
     const joined =
       device === this.guest
-        ? this.call(tab, 'beGuest', { name, library, link: this.#link })
-        : this.call(tab, 'beMember', { name, library, server: this.server?.url })
+        ? this.call(tab, 'beGuest', { name, link: this.#link })
+        : this.call(tab, 'beMember', { name, server: this.server?.url })
     void joined.then(() => {
       tab.isReady = true
     })

@@ -1,4 +1,4 @@
-// The application of the workload `space`. It also runs on release 0.5.
+// The application of the workload `space`.
 import type { Keeper } from '../../../../src/index.ts'
 
 let keeper: Keeper

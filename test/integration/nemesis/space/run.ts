@@ -5,8 +5,6 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AWAKE, type Page, Puppets } from '../../../browser/puppets.ts'
 import { serve } from '../../../browser/serve.ts'
-import { HAS_HISTORY, reportSkipped } from '../../../fixtures/releases/built.ts'
-import { pageOf } from '../../../fixtures/releases/releases.ts'
 import { HOSTS } from '../../servers/hosts.ts'
 
 interface Scene {
@@ -14,7 +12,6 @@ interface Scene {
   readonly tabs: readonly [number, number]
   readonly quota: number
   readonly items: number
-  readonly isFilledBy05?: boolean
   readonly hasServer?: boolean
 }
 
@@ -36,7 +33,6 @@ const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
   one: { tabs: [1, 1], quota: 25e6, items: 1000 },
   three: { tabs: [3, 3], quota: 40e6, items: 600 },
   closed: { tabs: [3, 1], quota: 40e6, items: 600 },
-  '0.5': { tabs: [1, 1], quota: 60e6, items: 1500, isFilledBy05: true },
   server: { tabs: [1, 1], quota: 25e6, items: 400, hasServer: true },
   'drain-one': { tabs: 1, quota: 20e6 },
   'drain-three': { tabs: 3, quota: 27e6 },
@@ -60,12 +56,11 @@ const show = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 type Server = ReturnType<typeof HOSTS.leveldb> | null
 
 /** Starts the browser with this quota, and opens the keeper in so many tabs. */
-async function openTabs(browser: Puppets, quota: number, count: number, server: Server, isOld = false) {
+async function openTabs(browser: Puppets, quota: number, count: number, server: Server) {
   await browser.start()
   const pages: Page[] = []
   while (pages.length < count) pages.push((await browser.open()).page)
   const [first] = pages as [Page]
-  if (isOld) await first.goto(browser.origin + pageOf('0.5'))
   await first.waitForFunction('"tabkeeper" in window', { polling: 50 })
   const session = await first.createCDPSession()
   await session.send('Storage.overrideQuotaForOrigin', { origin: browser.origin, quotaSize: quota })
@@ -104,17 +99,15 @@ async function drain(browser: Puppets, scene: DrainScene): Promise<string> {
 }
 
 async function play(browser: Puppets, scene: Scene, server: Server): Promise<string> {
-  const start = async (count: number, isOld = false): Promise<[Page, ...Page[]]> => {
-    const pages = await openTabs(browser, scene.quota, count, server, isOld)
+  const start = async (count: number): Promise<[Page, ...Page[]]> => {
+    const pages = await openTabs(browser, scene.quota, count, server)
     await Promise.all(pages.map((page) => call(page, 'work')))
     return pages
   }
-  const before = await start(scene.tabs[0], scene.isFilledBy05)
+  const before = await start(scene.tabs[0])
   const acknowledged = await call(before[0], 'run', scene.items)
-  if (!scene.isFilledBy05) {
-    assert.equal(await call(before[0], 'addFiles'), 'QuotaExceeded')
-    await demandHealthy(before)
-  }
+  assert.equal(await call(before[0], 'addFiles'), 'QuotaExceeded')
+  await demandHealthy(before)
   const full = await usage(before[0])
   assert.ok(full > scene.quota / 2, `only ${show(full)} are stored`)
   await browser.kill()
@@ -149,10 +142,6 @@ export async function runSpace(names: readonly string[] = Object.keys(SCENES)): 
   let failed = 0
   for (const name of names) {
     const scene = SCENES[name] as Scene | DrainScene
-    if ('isFilledBy05' in scene && !HAS_HISTORY) {
-      reportSkipped(`the scene ${name}`)
-      continue
-    }
     const browser = new Puppets(site.origin, AWAKE)
     const server = 'hasServer' in scene ? HOSTS.leveldb() : null
     try {
