@@ -1,10 +1,9 @@
 /**
- * The log format: what a replica must understand to read and apply the log. Tabs stay open for
- * weeks, so one ensemble runs mixed versions of the library. A newer format takes effect at a log
- * record, once all voters and all learners of the leader can read it. A replica that meets a format
- * that it cannot read stops with `UpdateNeeded`; it neither skips entries nor guesses.
+ * The log format: the version of the library that a replica needs to read and apply the log. A
+ * leader raises it to its own version with the first record of its epoch (`startBroadcast`). A
+ * replica that meets a higher format stops with `UpdateNeeded`; it neither skips entries nor guesses.
  */
-import { KeeperError } from '../base/errors.ts'
+import { newerData } from '../base/version.ts'
 import type { Entry } from './entry.ts'
 import type { DurableChange } from './facts.ts'
 import { decodeConfig, decodeFormat, FIRST_FORMAT, formatOf } from './membership.ts'
@@ -27,7 +26,7 @@ export const formatOfLog = ({ baseConfig, entries }: Pick<PeerStart, 'baseConfig
 /** Throws `UpdateNeeded` if this log needs a higher format than `known`. */
 export function demandReadable(log: Parameters<typeof formatOfLog>[0], known: number): void {
   const required = formatOfLog(log)
-  if (required > known) throw new KeeperError('UpdateNeeded', formatTooNew(required, known))
+  if (required > known) throw newerData(required, known)
 }
 
 /** The format that begins at this record. */
@@ -35,6 +34,3 @@ function formatFrom(entry: Entry | null): number {
   if (entry?.kind === 'format') return decodeFormat(entry.bytes)
   return entry?.kind === 'config' ? formatOf(decodeConfig(entry.bytes)) : FIRST_FORMAT
 }
-
-export const formatTooNew = (required: number, known: number): string =>
-  `the log has format ${required}, this version knows ${known}: reload the page, or update the package`

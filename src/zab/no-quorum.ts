@@ -8,7 +8,7 @@
 import type { ReplicaId } from '../base/ids.ts'
 import { isResponsive } from './election.ts'
 import type { Order } from './facts.ts'
-import { type Config, votersOf } from './membership.ts'
+import { type Config, formatOf, votersOf } from './membership.ts'
 import { type Looking, mark, type Peer } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 
@@ -43,6 +43,9 @@ export function reportNoQuorum(peer: Peer, role: Looking, orders: Order[]): void
 }
 
 function describeMissing(peer: Peer, config: Config, away: readonly ReplicaId[]): string {
+  // No leader of this version is known yet, so the voters have probably ended to be updated.
+  if (formatOf(config) < peer.options.format)
+    return `This release has not written yet, and waits for the vote of replica ${away.join(', ')}. Open or reload the page there, or update that program.`
   if (config.voters.length > 1 || (config.oldVoters !== null && config.oldVoters.length > 1))
     return `${away.length} of ${votersOf(config).length} voters are away (replicas ${away.join(', ')}): nothing can be written until a majority is here.`
   const { lastFollowed } = peer

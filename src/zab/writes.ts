@@ -5,9 +5,10 @@
  * The *host* is the code around this state machine, which does all I/O and owns the tree.
  */
 import { assert } from '../base/assert.ts'
+import { newerData } from '../base/version.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { DurableChange, Order } from './facts.ts'
-import { formatRequired, formatTooNew } from './format.ts'
+import { formatRequired } from './format.ts'
 import { append, lastZxid, makeHistory, truncate } from './history.ts'
 import { type AfterWrite, mark, type Peer, type PendingWrite } from './peer.ts'
 
@@ -22,7 +23,8 @@ import { type AfterWrite, mark, type Peer, type PendingWrite } from './peer.ts'
 export function write(peer: Peer, changes: readonly DurableChange[], after: AfterWrite, orders: Order[]): void {
   if (peer.halted) return
   const asked = formatRequired(changes)
-  if (asked > peer.options.format) return halt(peer, 'UpdateNeeded', formatTooNew(asked, peer.options.format), orders)
+  if (asked > peer.options.format)
+    return halt(peer, 'UpdateNeeded', newerData(asked, peer.options.format).message, orders)
   let restore: PendingWrite['restore'] = null
   for (const change of changes) {
     switch (change.kind) {

@@ -1,11 +1,10 @@
 import type { ReplicaId } from '../../src/base/ids.ts'
 import { epochOf, formatZxid, type Zxid } from '../../src/base/zxid.ts'
-import { configOf, holdsZxid } from '../../src/zab/history.ts'
-import { type Config, formatOf, isVoter, votersOf } from '../../src/zab/membership.ts'
+import { holdsZxid } from '../../src/zab/history.ts'
+import { type Config, formatOf, isVoter } from '../../src/zab/membership.ts'
 import type { Peer } from '../../src/zab/peer.ts'
 import { majority } from '../../src/zab/quorum.ts'
 import { votesAtServer } from '../../src/zab/witness.ts'
-import type { Node } from './node.ts'
 import { Violation } from './violation.ts'
 
 /** I13: what must hold for the configurations in a replica's log. F1: and for their log formats. */
@@ -26,6 +25,11 @@ export class Configurations {
     const leads = role.kind === 'leading' && role.phase === 'broadcast'
     if (leads && at <= committed && !isVoter(newest.config, options.id) && !votesAtServer(newest.config))
       throw new Violation('I13', `replica ${options.id} leads, and was voted out`)
+    if (leads && formatOf(newest.config) < options.format)
+      throw new Violation(
+        'F1',
+        `replica ${options.id} leads with format ${options.format}, and has not raised the log's`,
+      )
     if (this.#seen.get(peer) === at) return
     this.#seen.set(peer, at)
     this.#checkBase(peer)
@@ -63,18 +67,3 @@ function meet(a: Config, b: Config): boolean {
 
 const tell = ({ voters, oldVoters }: Config): string =>
   `voters ${voters}${oldVoters === null ? '' : ` joint with ${oldVoters}`}`
-
-/**
- * F1: a replica of an older build may stop because the log's format was raised, but only if it had
- * no vote at that time: the leader raises the format only when all voters know it.
- */
-export function checkFormatRaise(stopped: Node, nodes: readonly Node[]): void {
-  for (const { replica } of nodes) {
-    const config = replica === null ? null : configOf(replica.peer.history)
-    if (config !== null && formatOf(config) > stopped.format && votersOf(config).includes(stopped.id))
-      throw new Violation(
-        'F1',
-        `replica ${stopped.id} votes, and the log's format was raised although its build cannot read it`,
-      )
-  }
-}

@@ -276,13 +276,11 @@ export const MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'format-raised-unasked',
-    why: 'a leader begins a later log format although other replicas may not know it',
+    name: 'format-not-raised',
+    why: 'a leader writes txns of its version into a log that older versions would still open',
     harness: 'zab',
-    budget: 2000,
-    edits: [
-      edit('raise-format', 'known = Math.min(known, peer.links.get(id)?.about.format ?? FIRST_FORMAT)', 'void id'),
-    ],
+    budget: 50,
+    edits: [edit('broadcast', 'if (peer.role === role) raiseFormat(peer, role, orders)', 'void raiseFormat')],
   },
   {
     name: 'history-kept-for-ever',

@@ -1,9 +1,9 @@
+import { VERSION } from '../../base/build.ts'
 import { epochOf, makeZxid, nextZxid, type Zxid } from '../../base/zxid.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
 import type { FirstLog } from '../../storage/fork.ts'
 import type { Identity } from '../../storage/names.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
-import { formatOfLog } from '../../zab/format.ts'
 import { bootstrapEntries } from '../../zab/membership.ts'
 import { demandReadable } from '../bootstrap.ts'
 import { deliverEntries } from '../delivery.ts'
@@ -66,9 +66,8 @@ export function makeFirstLog(
   deliverEntries(server, parent.entries)
   const last = lastOf(parent)
   const epoch = Math.max(parent.acceptedEpoch, parent.currentEpoch, epochOf(last)) + 1
-  // The fork keeps the parent's format, because the tree may hold data that is written in it.
   const zxids = [makeZxid(epoch, 1), makeZxid(epoch, 2)] as const
-  const records = bootstrapEntries(child.ensemble, child.replica, zxids, formatOfLog(parent))
+  const records = bootstrapEntries(child.ensemble, child.replica, zxids, VERSION)
   deliverEntries(server, records)
   const [config] = records
   let zxid: Zxid = zxids[1]

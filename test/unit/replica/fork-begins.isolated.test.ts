@@ -1,5 +1,6 @@
 import 'fake-indexeddb/auto'
 import { expect, it, test, vi } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { epochOf, makeZxid, type Zxid } from '../../../src/base/zxid.ts'
@@ -67,15 +68,15 @@ test('the epoch of a fork is above every epoch that the log knows, also one that
   expect(epoch({ acceptedEpoch: 0, currentEpoch: 0, entries: [] })).toBe(4)
 })
 
-test('a fork keeps the log format of its parent, because its tree may contain what only that format allows', () => {
+test('a fork has the format of this release, which has written its snapshot', () => {
   const ensemble = 'a'.repeat(32) as EnsembleId
   const bytes = encodeConfig({ ensemble, voters: [7 as ReplicaId], oldVoters: null, format: 2 })
   const raised: Entry = { zxid: makeZxid(3, 20), kind: 'config', bytes }
   const formatOf = (more: Partial<Recovered>) =>
     decodeConfig(makeFirstLog(parent(5, more), child, new Server(), clock).config.bytes).format
-  expect(formatOf({ entries: [raised] })).toBe(2)
-  expect(formatOf({ baseConfig: raised, entries: [] })).toBe(2)
-  expect(formatOf({})).toBeUndefined()
+  expect(formatOf({ entries: [raised] })).toBe(VERSION)
+  expect(formatOf({ baseConfig: raised, entries: [] })).toBe(VERSION)
+  expect(formatOf({})).toBe(VERSION)
 })
 
 test('a fork is an ensemble of its own with one voter, and shows that at /zookeeper/config', () => {

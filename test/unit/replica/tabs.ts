@@ -1,3 +1,4 @@
+import { VERSION } from '../../../src/base/build.ts'
 import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { Client } from '../../../src/client/client.ts'
@@ -9,7 +10,7 @@ import { Server } from '../../../src/sessions/server.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello } from '../../../src/transport/peer-link.ts'
-import { bootstrapEntries, JOURNAL_FORMAT } from '../../../src/zab/membership.ts'
+import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 import { MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { VirtualTime } from './virtual-time.ts'
@@ -45,9 +46,7 @@ export class Tab {
     this.#time = time
     this.#more = more
     const founding =
-      id === 1
-        ? bootstrapEntries(ENSEMBLE, this.id, [makeZxid(0, 1), makeZxid(0, 2)], more.format ?? JOURNAL_FORMAT)
-        : []
+      id === 1 ? bootstrapEntries(ENSEMBLE, this.id, [makeZxid(0, 1), makeZxid(0, 2)], more.format ?? VERSION) : []
     this.disk = new MemoryDisk(ENSEMBLE, this.id, founding)
     this.replica = this.#open()
   }
