@@ -133,10 +133,12 @@ export type LocalCode =
    */
   | 'Unsupported'
   /**
-   * The log has a newer format, the versions are incompatible, or a part of the library could not
-   * be downloaded. Reload this page while it is online.
+   * A member, a server or the data has a newer version, or a part of the library could not be
+   * downloaded. Reload this page while it is online, or update this program.
    */
   | 'UpdateNeeded'
+  /** The other side runs an older release. The message names what to reload or update. */
+  | 'Incompatible'
   /** Another ensemble has the same name. Join it by an invitation, or choose another name. */
   | 'EnsembleMismatch'
   /**

@@ -5,6 +5,7 @@ import type { Clock } from '../client/clock.ts'
 import type { Connector } from '../client/frame-pipe.ts'
 import type { SessionHost } from '../client/hold-deadline.ts'
 import type { AskOffline } from '../client/offline-reads.ts'
+import type { ClientOptions } from '../client/options.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { LateNotice, RelayPort, SetAsideCopies } from '../tab/parts.ts'
 import type { Inspection, KeeperEvents } from './api.ts'
@@ -34,6 +35,8 @@ export interface Backend {
   /** Keeps and confirms the session. Absent unless the keeper has its own replica. */
   readonly sessionHost?: SessionHost
   readonly connect: Connector
+  /** Further options for the client of each session. */
+  readonly clientOptions?: Partial<ClientOptions>
   /** Answers reads from this page's own tree while there is no connection. */
   readonly askOffline?: AskOffline
   /**

@@ -9,6 +9,7 @@
 import { unreachable } from '../base/assert.ts'
 import { backoff } from '../base/backoff.ts'
 import { KeeperError } from '../base/errors.ts'
+import { Outdated } from '../base/version.ts'
 import type { AbsenceKind } from './absence.ts'
 
 /** The first and the longest pause between two starts, in milliseconds. */
@@ -166,6 +167,7 @@ function onFailed(error: KeeperError, relapses: number): Step {
 /** Decides whether to try again. The cause of the restart makes no difference. */
 function onStartFailed(start: Start, { error, isHidden, isOffline }: Extract<Fact, { kind: 'startFailed' }>): Step {
   if (start.isFirst) return [{ kind: 'ended', error }, []]
+  if (error instanceof Outdated) return ended(error)
   switch (error.code) {
     case 'NoNode': {
       const message =

@@ -3,8 +3,9 @@ import { BUILD } from '../base/build.ts'
 import { FREEZE_HOLD_MS, SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../base/closing-timeouts.ts'
 import { debug, swallow } from '../base/debug.ts'
 import { isWebKit } from '../base/engine.ts'
-import { abortedBySignal, KeeperError } from '../base/errors.ts'
+import { abortedBySignal, hasCode, KeeperError } from '../base/errors.ts'
 import { Lifetime } from '../base/lifetime.ts'
+import { Outdated } from '../base/version.ts'
 import { directPorts } from '../client/direct-ports.ts'
 import type { PipePort } from '../client/port-pipe.ts'
 import type { FileKeeper } from '../files/api.ts'
@@ -175,7 +176,9 @@ export class WorkerHost {
       // lists the sessions that other pages of this browser have recorded. The replica closes those
       // whose pages are gone.
       const terms = { ...options, formerSessions: sessionsOfOthers(), isHidden: globalThis.document?.hidden }
-      const started = await host.#settle(host.#service.start(terms))
+      const started = await host.#settle(host.#service.start(terms)).catch((error: unknown) => {
+        throw hasCode(error, 'UpdateNeeded') ? new Outdated(error.message) : error
+      })
       if (read > 0) reading(read, true)
       return [host, started]
     } catch (error) {

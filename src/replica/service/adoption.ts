@@ -1,5 +1,5 @@
 import { swallow } from '../../base/debug.ts'
-import { KeeperError } from '../../base/errors.ts'
+import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { LinkId, ReplicaId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
 import type { Zxid } from '../../base/zxid.ts'
@@ -195,7 +195,10 @@ export class Adoption {
     this.#reported = null
   }
 
-  /** Adopts, links and ends replicas as needed. Must be called regularly. */
+  /**
+   * Adopts, links and ends replicas as needed. Must be called regularly. Rejects with
+   * `UpdateNeeded` if a newer release has written a dead tab's log.
+   */
   async look(): Promise<void> {
     const now = this.#noteRunning()
     if (this.#pending !== null && now >= this.#pending.deadline) this.#pending.expire()
@@ -366,8 +369,8 @@ export class Adoption {
     try {
       this.#adopt(id, adoptedLog)
     } catch (error) {
-      this.#noteFailure(id, error)
       await adoptedLog.release()
+      this.#noteFailure(id, error)
     }
   }
 
@@ -405,13 +408,10 @@ export class Adoption {
     }
   }
 
-  /**
-   * Schedules the next attempt to read a log. A log written by a newer version is never retried,
-   * because this page cannot read it.
-   */
+  /** Schedules the next attempt to read a log, or rethrows `UpdateNeeded`, which no retry cures. */
   #noteFailure(id: ReplicaId, error: unknown): null {
-    const final = error instanceof KeeperError && error.code === 'UpdateNeeded'
-    this.#unreadable.set(id, final ? Number.POSITIVE_INFINITY : this.#parts.now() + UNREADABLE_MS)
+    if (hasCode(error, 'UpdateNeeded')) throw error
+    this.#unreadable.set(id, this.#parts.now() + UNREADABLE_MS)
     return null
   }
 
