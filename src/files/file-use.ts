@@ -8,10 +8,7 @@ import { decodeRecord, type FileRecord, recordPath, reservationPath, userOf } fr
 
 /** Whether a file that this browser stores is needed. */
 export type FileUse =
-  /**
-   * A page is adding the file, or a newer release wrote a record that this one cannot read. The
-   * file must not be touched.
-   */
+  /** A page is adding the file, or its record cannot be read. The file must not be touched. */
   | { readonly kind: 'pending' }
   /** A task refers to the file. */
   | { readonly kind: 'used'; readonly record: FileRecord }

@@ -47,20 +47,18 @@ export interface FileRefusal {
 
 /** A kind is encoded as its index in these lists. */
 const REQUESTS = ['list', 'piece', 'keep'] as const
-const MESSAGES = ['ask', 'answer', 'refusal', 'progress'] as const
+const MESSAGES = ['ask', 'answer', 'refusal', 'progress', 'wanted'] as const
 /** The codes of a refusal. All others are sent as StorageFailed. */
 const CODES = ['StorageFailed', 'NoNode', 'QuotaExceeded'] as const
 const TEXT_MAX = 1000
-/** `wanted` is encoded as a progress of so many bytes, which releases before 0.6 take for 0. */
-const WANTED: number = 2 ** 32
 
 export function encodeMessage(sent: Message): Uint8Array<ArrayBuffer> {
-  if (sent.kind === 'wanted') return encodeMessage({ kind: 'progress', tag: sent.tag, bytes: WANTED })
   // For an answer, allocate the exact length, so that the buffer never has to grow. Growing would
   // copy the piece.
   const length = sent.kind === 'answer' ? sent.bytes.length + 9 : 128
   const writer = new Writer(length).byte(MESSAGES.indexOf(sent.kind)).int(sent.tag)
   if (sent.kind === 'answer') return writer.buffer(sent.bytes).finish()
+  if (sent.kind === 'wanted') return writer.finish()
   if (sent.kind === 'progress') return writer.long(sent.bytes).finish()
   if (sent.kind === 'refusal') {
     const { code, message, missing } = sent.why
@@ -83,10 +81,10 @@ export const decodeMessage = (bytes: Uint8Array): Message =>
       case 'answer':
         // A copy, because the buffer of the message is used again or released.
         return { kind, tag, bytes: reader.bytes().slice() }
-      case 'progress': {
-        const bytes = reader.long()
-        return bytes === WANTED ? { kind: 'wanted', tag } : { kind, tag, bytes }
-      }
+      case 'progress':
+        return { kind, tag, bytes: reader.long() }
+      case 'wanted':
+        return { kind, tag }
       case 'refusal': {
         const code = CODES[reader.byte()] ?? 'StorageFailed'
         return { kind, tag, why: { code, message: reader.text().slice(0, TEXT_MAX), missing: reader.long() } }

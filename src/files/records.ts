@@ -14,8 +14,7 @@ export interface FileRecord {
    * it. An input file is deleted when the task is done, and a result file when the task is deleted.
    *
    * A file that several tasks can share has no such owner. Its znode has one child for each task
-   * that uses it (see `useOp`), and `owner` is the znode's own path. That keeps release 0.3, which
-   * knows no shared files, from deleting it.
+   * that uses it (see `useOp`), and `owner` is the znode's own path.
    */
   readonly owner: string
   readonly size: number
@@ -48,7 +47,7 @@ export const userOf = (child: string): string => decodeURIComponent(child.slice(
 
 export const encodeRecord = (record: FileRecord): Uint8Array => utf8(JSON.stringify(record))
 
-/** Returns null if the data is malformed, or in the format of a newer version. */
+/** Returns null if the data is malformed. */
 export function decodeRecord(data: Uint8Array | null): FileRecord | null {
   try {
     const { owner, size, digest, holders } = JSON.parse(fromUtf8(data ?? new Uint8Array(0)))

@@ -32,8 +32,8 @@ export function checkTaskName(argument: string, value: unknown): string {
 }
 
 /**
- * The stored form of `Infinity`, which JSON lacks. Every release reads it as a count or a duration
- * that is never reached. It remains a safe integer when a spare retry or a time is added to it.
+ * The stored form of `Infinity`, which JSON lacks. It is a count or a duration that is never
+ * reached, and remains a safe integer when a spare retry or a time is added to it.
  */
 export const UNLIMITED = 1e15
 

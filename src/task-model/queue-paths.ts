@@ -22,8 +22,7 @@ export const sameLease = (a: TaskLease, b: TaskLease): boolean =>
 
 /**
  * A request to the worker `wid` to also run a task for which another worker has the lease
- * (speculative execution). It is the node `a/<wid>/+<the lease's wid>+<id>.<attempt>`. Workers of
- * release 0.3 ignore nodes with such a name.
+ * (speculative execution). It is the node `a/<wid>/+<the lease's wid>+<id>.<attempt>`.
  */
 export interface Speculation {
   readonly wid: string

@@ -255,7 +255,7 @@ export type TaskState = 'waiting' | 'delayed' | 'blocked' | 'running' | 'done' |
  * | | `group-order` | It is behind another task of its ordered group |
  * | | `group-held` | Its group has a concurrency of 0 |
  * | | `no-worker` | No worker has its handler and labels, and can read its input |
- * | | `worker-outdated` | Its workers run a release of Tabkeeper that is too old |
+ * | | `worker-outdated` | Never reported, because all workers run the same version |
  * | | `worker-unfit` | Its workers have returned it, because they cannot run it |
  * | | `worker-offline`, `worker-paused`, `worker-hidden` | No suitable worker takes tasks. The first cause that any of them has is reported |
  * | | `worker-unavailable` | The same, for another cause, such as closing |
@@ -440,8 +440,8 @@ export interface TaskHandle<Out, In = unknown> {
    * does not hold it back.
    *
    * @returns False if the task is in none of these states, or if it was cancelled and its input is
-   * gone. The input is gone if a newer task with its deduplication key replaced it, or if a page of
-   * an older version cancelled it.
+   * gone. The input is gone if a newer task with its deduplication key replaced it, or if a release
+   * before 0.3 cancelled it.
    * @throws `KeeperError` with `NodeExists` while another unfinished task has its deduplication
    * key.
    */

@@ -222,7 +222,9 @@ const cutMessage = (text: string, budget: Budget): string =>
 
 /**
  * Parses a failure from a record that another page wrote. Throws a MarshallingError that names the
- * invalid field. Older versions wrote only `name` and `message`.
+ * invalid field.
+ *
+ * STORED(0.1): Its failures have only `name` and `message`.
  */
 export function readFailure(field: Fields, depth = 0): TaskFailure {
   const inner = depth < DEPTH_MAX

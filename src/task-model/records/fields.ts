@@ -3,19 +3,10 @@ import { isLabels, type Labels } from '../names.ts'
 
 /**
  * The error for a *record* (the data of one of a queue's znodes) that cannot be read, because it is
- * corrupt or a newer version wrote it.
+ * corrupt.
  */
 export const malformed = (what: string, cause?: unknown): KeeperError =>
   new KeeperError('MarshallingError', `malformed record in a queue: ${what}`, { cause })
-
-/** The stored fields that this release does not know. They are written back unchanged. */
-export type UnknownFields = Readonly<Record<string, unknown>> | undefined
-
-/** Returns the fields of `stored` whose keys are not `known`, or undefined if there are none. */
-export function unknownFields(stored: object, known: ReadonlySet<string>): UnknownFields {
-  if (Object.keys(stored).every((key) => known.has(key))) return undefined
-  return Object.fromEntries(Object.entries(stored).filter(([key]) => !known.has(key)))
-}
 
 /**
  * Validating accessors for the JSON fields of a record that another page wrote. All methods except
@@ -76,10 +67,7 @@ export class Fields {
     return new Fields(value as Readonly<Record<string, unknown>>)
   }
 
-  /**
-   * True if the field is present. A writer omits a field that has its default value, and older
-   * versions omit the fields that they do not know.
-   */
+  /** True if the field is present. A writer omits a field that has its default value. */
   has(key: string): boolean {
     return this.#of[key] !== undefined
   }

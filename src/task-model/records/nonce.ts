@@ -1,8 +1,6 @@
 /*
- * The codec of the stored field `nonce`: `<series>[~][!][-<inputDigest>][-<call>][+]`.
- *
- * Releases up to 0.6 drop the fields that they do not know when they rewrite a record, so they put
- * their additions into this string. Add nothing to it: a new fact gets a field of its own.
+ * The codec of the stored field `nonce`: `<series>[~][!][-<inputDigest>][-<call>]`. Add nothing to it:
+ * a new fact gets a field of its own.
  */
 import { fnv1a } from '../../recipes/hash.ts'
 
@@ -15,43 +13,44 @@ export interface CallFields {
   readonly series: string
   /**
    * Orders the tasks of one transaction, which share a czxid: the sequence number of the `add`
-   * call, or the index of a job's first item. Omitted in a job's head, and by the first releases.
+   * call, or the index of a job's first item. Omitted in a job's head.
+   *
+   * STORED(0.2): Its tasks may lack it too.
    */
   readonly call?: number | undefined
   /** True if the task's delay is a debounce. */
   readonly isDebounced: boolean
   /** False if the task has the option `waitForCopy: false`. */
   readonly waitsForCopy: boolean
-  /** The digest of a job's inputs in this task. Omitted if a split or release 0.4 has added it. */
-  readonly inputDigest?: string | undefined
   /**
-   * COMPAT(0.3): True if the adding page can read values other than plain JSON. Otherwise workers
-   * of 0.3 write the task's result and checkpoints as plain JSON. Remove when 0.3 is refused.
+   * The digest of a job's inputs in this task. Omitted if a split has added it.
+   *
+   * STORED(0.4): Its tasks have none.
    */
-  readonly readsValues: boolean
+  readonly inputDigest?: string | undefined
 }
 
-export function encodeNonce({ series, isDebounced, waitsForCopy, inputDigest, call, readsValues }: CallFields): string {
+export function encodeNonce({ series, isDebounced, waitsForCopy, inputDigest, call }: CallFields): string {
   let nonce = series
   if (isDebounced) nonce += '~'
   if (!waitsForCopy) nonce += '!'
   if (inputDigest !== undefined) nonce += `-${inputDigest}`
   if (call !== undefined) nonce += `-${call.toString(36)}`
-  return readsValues ? `${nonce}+` : nonce
+  return nonce
 }
 
-const NONCE = /^([^-~!+]*)(~)?(!)?(?:(?:-(\w+))?-(0|[1-9a-z][0-9a-z]{0,9}))?(\+)?$/
+/** STORED(0.9): A nonce may end with `+`, which has no meaning any more. */
+const NONCE = /^([^-~!+]*)(~)?(!)?(?:(?:-(\w+))?-(0|[1-9a-z][0-9a-z]{0,9}))?\+?$/
 
 /** A string of another format becomes the series, so that it is written back unchanged. */
 export function decodeNonce(nonce: string): CallFields {
-  const [, series = nonce, debounced, noCopy, inputDigest, call, readsValues] = NONCE.exec(nonce) ?? []
+  const [, series = nonce, debounced, noCopy, inputDigest, call] = NONCE.exec(nonce) ?? []
   return {
     series,
     call: call === undefined ? undefined : Number.parseInt(call, 36),
     isDebounced: debounced !== undefined,
     waitsForCopy: noCopy === undefined,
     inputDigest,
-    readsValues: readsValues !== undefined,
   }
 }
 

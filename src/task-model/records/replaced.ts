@@ -1,10 +1,9 @@
 /*
  * A task may be running when a newer task with the same deduplication key replaces it. The current
- * attempt continues, but no further attempt may start. Tabs of every version must respect that, so
- * it is expressed in fields that all versions obey: `replaced` is stored as a label that no worker
- * has, and the record's `retry.max` and `maxCrashes` become 0.
+ * attempt continues, but no further attempt may start. So `replaced` is stored as a label that no
+ * worker has, and the record's `retry.max` and `maxCrashes` become 0.
  */
-import { hasSpaceForLabels, type Requirements } from './capabilities.ts'
+import { hasSpaceForLabel, type Requirements } from './capabilities.ts'
 import type { TaskRecord } from './task-record.ts'
 
 /**
@@ -17,7 +16,7 @@ export const replacedBy = ({ replaced }: Pick<Requirements, 'replaced'>): string
  */
 export function withoutFurtherAttempts(record: TaskRecord, by: string): TaskRecord | null {
   const { retry, maxCrashes } = record
-  if (!hasSpaceForLabels(record)) return null
+  if (!hasSpaceForLabel(record)) return null
   return { ...record, replaced: { by, retryMax: retry.max, maxCrashes }, retry: { ...retry, max: 0 }, maxCrashes: 0 }
 }
 

@@ -1,7 +1,7 @@
 // Decides how long a completed task retains its input, with which it can run again if the files of
 // its result become unreachable.
 import { hasFiles } from '../values/value.ts'
-import { hasSpaceForLabels, withNeed } from './capabilities.ts'
+import { hasSpaceForLabel, withNeed } from './capabilities.ts'
 import { entryOf, isJobPart, type QueueEntry } from './job-records.ts'
 import { originOf } from './nonce.ts'
 import type { TaskRecord } from './task-record.ts'
@@ -17,7 +17,7 @@ export const withoutInput = (done: TaskRecord): TaskRecord => ({ ...done, input:
 
 /** False for a batch without space for the label with which it keeps its input after a split. */
 export const canKeepInput = (entry: QueueEntry, record: TaskRecord): boolean =>
-  entry.kind !== 'batch' || record.needs.includes('rerun') || hasSpaceForLabels(record)
+  entry.kind !== 'batch' || record.needs.includes('rerun') || hasSpaceForLabel(record)
 
 /**
  * Takes a completed record that has its input, and returns it without the input unless that is

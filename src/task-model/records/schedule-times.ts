@@ -118,10 +118,10 @@ function timeOf(argument: string, value: unknown): number {
  */
 export function replaceSchedule(added: Schedule, known: Schedule | null, now: number): Schedule {
   if (known === null) return added
-  const { cron, tz, every, next, served, last, unknown } = known
-  const replaced = { ...added, unknown, ...(last === undefined ? {} : { last }) }
+  const { cron, tz, every, next, served, last } = known
+  const replaced = { ...added, ...(last === undefined ? {} : { last }) }
   const wanted = added.start ?? 0
-  // Schedules stored by older versions have no `start`. For those, assume that the start is
+  // STORED(0.1): Its schedules may lack `start`. For those, assume that the start is
   // unchanged if `next` is a whole number of intervals after the new start.
   const start = known.start ?? (every > 0 && (next - wanted) % every === 0 ? wanted : 0)
   const isSame = cron === added.cron && tz === added.tz && every === added.every && start === wanted

@@ -1,6 +1,6 @@
 // Schedules add a task at recurring times. This file has their options and their stored format.
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
-import { Fields, malformed, type UnknownFields, unknownFields } from './fields.ts'
+import { Fields, malformed } from './fields.ts'
 import { decodeRecord, encodeRecord, type TaskRecord } from './task-record.ts'
 
 /**
@@ -56,10 +56,12 @@ export interface Schedule {
   readonly next: number
   /**
    * The latest time that has had its turn, in milliseconds since 1970. At first it is the time at
-   * which the schedule began. Unlike `next`, it never decreases. Older versions omit it.
+   * which the schedule began. Unlike `next`, it never decreases.
+   *
+   * STORED(0.1): Its schedules may lack this and `start`.
    */
   readonly served?: number | undefined
-  /** The `start` option in milliseconds since 1970; 0 if none was given. Older versions omit it. */
+  /** The `start` option in milliseconds since 1970; 0 if none was given. */
   readonly start?: number
   /** Omitted for `allow`. */
   readonly overlap?: OverlapRule
@@ -67,17 +69,14 @@ export interface Schedule {
   readonly last?: string
   /** The stored form of the task to add. Each added task is a copy of it. */
   readonly template: TaskRecord
-  readonly unknown?: UnknownFields
 }
-
-const KNOWN = new Set(['v', 'cron', 'tz', 'every', 'missed', 'next', 'served', 'start', 'overlap', 'last'])
 
 /**
  * Encodes a schedule: four bytes with the header's length, the header in JSON, and the template
  * record.
  */
-export function encodeSchedule({ template, unknown, ...rest }: Schedule): Uint8Array<ArrayBuffer> {
-  const header = utf8(JSON.stringify({ v: 1, ...rest, ...unknown }))
+export function encodeSchedule({ template, ...rest }: Schedule): Uint8Array<ArrayBuffer> {
+  const header = utf8(JSON.stringify({ v: 1, ...rest }))
   const length = new Uint8Array(4)
   new DataView(length.buffer).setUint32(0, header.length)
   return concat([length, header, encodeRecord(template)])
@@ -94,7 +93,7 @@ export function readSchedule(bytes: Uint8Array | null): Schedule | null {
     return {
       cron: field.text('cron'),
       tz: field.text('tz'),
-      // Older versions wrote fractions, which their dispatchers could not handle.
+      // STORED(0.1): Its times may have fractions.
       every: Math.round(field.amount('every')),
       missed: field.oneOf('missed', ['skip', 'once', 'all']),
       next: Math.round(field.amount('next')),
@@ -103,7 +102,6 @@ export function readSchedule(bytes: Uint8Array | null): Schedule | null {
       ...(field.has('overlap') ? { overlap: field.oneOf('overlap', ['allow', 'skip']) } : {}),
       ...(field.has('last') ? { last: field.text('last') } : {}),
       template: decodeRecord(bytes.subarray(4 + length)),
-      unknown: unknownFields(header, KNOWN),
     }
   } catch {
     return null

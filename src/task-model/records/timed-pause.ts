@@ -1,6 +1,5 @@
 // A timed pause is stored beside a queue's configuration, as the milliseconds that were left when
-// that node was written. It never sets `paused`, so it cannot end a manual pause, and a leader of
-// 0.5, which ignores the field, cannot stay paused.
+// that node was written. It never sets `paused`, so it cannot end a manual pause.
 import { EMPTY, fromUtf8 } from '../../base/bytes.ts'
 import type { NodeData } from '../../recipes/nodes.ts'
 import { inTerm, type TermStart } from '../task-facts.ts'

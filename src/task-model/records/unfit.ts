@@ -1,8 +1,8 @@
 /*
- * A worker is *unfit* for a task if it has the handler but cannot run the task, because its page
- * runs another release or cannot load its code. The worker gives the task back, and adds itself to
- * the list `unfit` in the task's record (the data of its znode). Dispatchers then no longer assign
- * the task to that worker.
+ * A worker is *unfit* for a task if it has the handler but cannot run the task, for example because
+ * its page cannot load its code. The worker gives the task back, and adds itself to the list
+ * `unfit` in the task's record (the data of its znode). Dispatchers then no longer assign the task
+ * to that worker.
  *
  * If the problem is temporary, the entry also has the worker's *edition*, a counter in the worker's
  * znode. The worker increments the counter when it wants to try again, and the entry then no longer

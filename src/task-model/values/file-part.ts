@@ -54,7 +54,7 @@ const NO_FILES: readonly FilePart[] = []
 
 /**
  * Converts a file's content back to the type that the sender passed. Rejects with MarshallingError
- * if this version or this browser does not know the type.
+ * if this browser does not know the type.
  */
 export async function restoreFile(
   { as, name, modified, path }: Pick<FilePart, 'as' | 'name' | 'modified' | 'path'>,

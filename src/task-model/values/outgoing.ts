@@ -71,11 +71,6 @@ export class OutgoingValue {
     this.#text = text
   }
 
-  /** True if the serialized text was too large for the record, and is the last of `files`. */
-  get isSpilled(): boolean {
-    return this.files.at(-1)?.as === TEXT_FILE
-  }
-
   /**
    * Returns the value in the form that goes into the record. `refs` refer to its stored files, in
    * the order of `files`. `device` is the name of the device that stored them.

@@ -8,7 +8,7 @@ import { malformed } from '../records/fields.ts'
 import { isBlob } from './binary.ts'
 import { blobOf, decodeItem, type EncodedItem, isFileKind, itemOf, type Member } from './item.ts'
 
-/** The `as` of a file that is a pack. Release 0.4 rejects it with MarshallingError. */
+/** The `as` of a file that is a pack. */
 export const PACK_FILE = 'Pack'
 
 const LENGTH_BYTES = 4

@@ -21,13 +21,6 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
     'isAhead',
   ),
   staging(
-    'staged-under-the-old',
-    'a worker fetches first under a dispatcher of 0.6',
-    'task-worker/run-right',
-    'this.#asksBack = asksBack(lead)',
-    'this.#asksBack = true',
-  ),
-  staging(
     'slot-before-files',
     'a run takes its slot while it fetches',
     'task-worker/task-run',
@@ -122,15 +115,8 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
     'recall-unasked',
     'the dispatcher takes a lease without asking its worker',
     'task-dispatcher/state',
-    'if (mustAsk)',
-    'if (false)',
-  ),
-  prefetch(
-    'late-start-under-the-old',
-    'a late start does not wait for its marker under a dispatcher of 0.6',
-    'task-worker/task-run',
-    '!right.isAskedFirst && clock',
-    'false && clock',
+    "if (run.state !== 'asked') asks",
+    'if (false) asks',
   ),
   forecast(
     'lead-without-fetch',
@@ -208,12 +194,5 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
     'task-dispatcher/forecast',
     "if (run !== undefined) run.state = 'prefetched'",
     '',
-  ),
-  forecast(
-    'old-deliveries-uncounted',
-    'the deliveries of a worker of 0.6 seem to take no time',
-    'task-dispatcher/forecast',
-    '!line.record.stages &&',
-    'false &&',
   ),
 ]

@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { FramePipe } from '../../../src/base/frame-pipe.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
@@ -7,8 +8,9 @@ import type { GuestNetwork, GuestTerms } from '../../../src/task-model/guest-typ
 import { NonRetryable } from '../../../src/task-model/task-error.ts'
 import type { AnyTasks, Handler } from '../../../src/task-model/task-types.ts'
 import { packResults } from '../../../src/task-model/values/guest-result.ts'
-import { type FromGuest, GuestChannel, REVISION, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
+import { type FromGuest, GuestChannel, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
 import { GuestRunner } from '../../../src/task-worker/guests/guest-runner.ts'
+import { packInput } from '../../../src/task-worker/guests/guest-values.ts'
 import { PageExecutor } from '../../../src/task-worker/page-executor.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
@@ -56,9 +58,9 @@ async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQu
           message.kind === 'run' ? act(message, channel, pipe) : message.kind === 'bye' && resolve(message.reason),
         closed: resolve,
       })
-      channel.send({ kind: 'hello', names: ['double'], slots: 1, revision: REVISION })
+      channel.send({ kind: 'hello', names: ['double'], slots: 1, version: VERSION })
     })
-  return { tab, queue, link, guest, rogue }
+  return { tab, queue, link, connect, guest, rogue }
 }
 
 const double = (n: number): number => 2 * n
@@ -96,7 +98,7 @@ test('beside guests that misbehave in every way, each task gets the right result
     ),
     rogue((_, __, pipe) => pipe.send(packet(1, new Uint8Array(1000)))),
     rogue((_, channel) => {
-      for (let i = 0; i < 10_000; i++) channel.send({ kind: 'hello', names: ['double'], slots: 16, revision: REVISION })
+      for (let i = 0; i < 10_000; i++) channel.send({ kind: 'hello', names: ['double'], slots: 16, version: VERSION })
     }),
   ]
   await tabs.pass(500)
@@ -221,4 +223,50 @@ test.each([
   await tabs.pass(2000)
   await tabs.until(queue.worker({ double: () => 'the member' }))
   expect(await tabs.until(task.result())).toBe(runner)
+})
+
+test.each([
+  [VERSION + 1, 'it runs a newer version'],
+  [VERSION - 1, 'it runs an older version'],
+  [undefined, 'it runs an older version'],
+])('a guest of the version %s is refused, gets no task and takes no slot', async (version, why) => {
+  const { tab, queue, connect, guest } = await serve({ slots: 1 })
+  const task = await tabs.until(queue.add('double', 21, { retry: 0, maxCrashes: 0 }))
+  const received: ToGuest[] = []
+  new GuestChannel<ToGuest, FromGuest>(connect(), tab.clock, {
+    announced: () => undefined,
+    received: (message) => void received.push(message),
+    closed: () => undefined,
+  }).send({ kind: 'hello', names: ['double'], slots: 1, version } as FromGuest)
+  await tabs.pass(100)
+  guest({ double })
+  expect(await tabs.until(task.result())).toBe(42)
+  expect(received).toEqual([{ kind: 'bye', version: VERSION, reason: expect.stringContaining(why) }])
+})
+
+test.each([
+  ['bye', VERSION + 1, 'UpdateNeeded', 'this guest'],
+  ['bye', VERSION - 1, 'Incompatible', 'the serving page'],
+  ['welcome', undefined, 'Incompatible', 'the serving page'],
+])('a guest that gets a %s of the version %s leaves with %s, and runs nothing', async (kind, version, code, older) => {
+  const { clock } = await tabs.browser.tab()
+  const [near, far] = memoryPipe()
+  const received: string[] = []
+  const member = new GuestChannel<FromGuest, ToGuest>(far, clock, {
+    announced: () => undefined,
+    received: (message) => void received.push(message.kind),
+    closed: () => undefined,
+  })
+  const work = vi.fn()
+  const welcomed = vi.fn()
+  const executor = new PageExecutor({ work }, clock)
+  const { ended } = new GuestRunner(near, { clock, executor, slots: 1, nextTurn: queueMicrotask, welcomed })
+  member.send({ kind, version, reason: 'another version', slots: 1, bytesMax: 1000 } as ToGuest)
+  member.send({ kind: 'run', tag: 1, name: 'work', attempt: 0, round: 0 }, packInput([1]))
+  const message = expect.stringContaining(`Reload or update ${older}:`)
+  expect((await tabs.until(ended)).error).toMatchObject({ code, message })
+  await tabs.pass(100)
+  expect(received).toEqual(['hello', 'bye'])
+  expect(welcomed).not.toHaveBeenCalled()
+  expect(work).not.toHaveBeenCalled()
 })

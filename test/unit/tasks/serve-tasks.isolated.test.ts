@@ -1,8 +1,10 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import type { TaskContext, TaskType } from '../../../src/task-model/task-types.ts'
 import { fromText } from '../../../src/task-model/values/value-text.ts'
 import type { FromPool, ToPool } from '../../../src/task-worker/pool-message.ts'
 import { serveTasks } from '../../../src/task-worker/serve-tasks.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 
 afterEach(() => vi.unstubAllGlobals())
 
@@ -22,7 +24,17 @@ function scope(): { readonly said: FromPool[]; readonly tell: (order: ToPool) =>
 
 const order = (id: string): ToPool => {
   const token = { zxid: 1n, path: `/${id}`, version: 0 } as unknown as TaskContext['token']
-  return { kind: 'run', name: 'work', input: id, id, attempt: 0, worker: 'w', token, checkpoint: undefined }
+  return {
+    kind: 'run',
+    version: VERSION,
+    name: 'work',
+    input: id,
+    id,
+    attempt: 0,
+    worker: 'w',
+    token,
+    checkpoint: undefined,
+  }
 }
 
 test('code that a run has left running cannot report for the next task of its Web Worker', async () => {
@@ -84,7 +96,6 @@ test('a checkpoint after the end of a run rejects with the reason of that end', 
 test('results arrive as from a handler in the page, and errors name what cannot be sent', async () => {
   const { said, tell } = scope()
   const values: Readonly<Record<string, unknown>> = {
-    plain: { when: new Date(0) },
     kept: { when: new Date(0), where: new URL('a:b'), seen: new Map([[1, Number.NaN]]) },
     refused: { close: () => 1 },
   }
@@ -103,13 +114,9 @@ test('results arrive as from a handler in the page, and errors name what cannot 
     kind: 'failed',
     failure: { message: expect.stringMatching(/^result.close is a func/) },
   })
-  // A page of an earlier build expects the value itself.
-  const { worker: _, ...earlier } = order('plain') as Extract<ToPool, { readonly kind: 'run' }>
-  await tell(earlier)
-  expect(said.at(-1)).toMatchObject({ kind: 'done', output: values['plain'] })
 })
 
-test('files and large bytes are posted separately; a page of an earlier build gets an error that names them', async () => {
+test('files and large bytes are posted separately, and a progress with a file is refused', async () => {
   const { said, tell } = scope()
   const photo = new File(['pixels'], 'me.jpg')
   const bytes = new Uint8Array(5000).fill(7)
@@ -119,20 +126,33 @@ test('files and large bytes are posted separately; a page of an earlier build ge
       return { photo, list: [bytes.subarray(1), photo, bytes.subarray(0, 9)] }
     },
   })
-  await tell({ ...order('ends'), takesFiles: true } as ToPool)
+  await tell(order('ends'))
   const { output, files } = said[1] as unknown as { readonly output: string; readonly files: readonly unknown[] }
   expect(files).toEqual([expect.any(Blob), bytes.subarray(1)])
   expect(output.length).toBeLessThan(200)
   const arrived = fromText(output, files) as { readonly photo: File; readonly list: readonly unknown[] }
   expect(arrived.list).toEqual([bytes.subarray(1), arrived.photo, bytes.subarray(0, 9)])
   expect(await arrived.photo.text()).toBe('pixels')
-  await tell(order('earlier'))
-  await tell({ ...order('progress'), takesFiles: true } as ToPool)
-  const why = (place: string) => ({
+  await tell(order('progress'))
+  expect(said[2]).toMatchObject({
     kind: 'failed',
-    failure: { message: expect.stringContaining(`${place} is a File`) },
+    failure: { message: expect.stringContaining('progress.photo is a File') },
   })
-  expect(said.slice(2)).toMatchObject([why('result.photo'), why('progress.photo')])
+})
+
+test.each([
+  [VERSION + 1, 'this module with task handlers'],
+  [VERSION - 1, 'its page'],
+  [undefined, 'its page'],
+])('for a page of the version %s, a Web Worker closes itself, and asks to update %s', async (version, older) => {
+  const warnings = captureWarnings()
+  const { said, tell } = scope()
+  const work = vi.fn()
+  serveTasks({ work })
+  await tell({ ...order('task'), version } as ToPool)
+  expect(work).not.toHaveBeenCalled()
+  expect(said.map(({ kind }) => kind)).toEqual(['ready', 'closes'])
+  expect(warnings).toHaveBeenCalledWith(expect.stringContaining(`Reload or update ${older}:`))
 })
 
 test('a Web Worker that closes itself notifies its page', () => {
@@ -140,7 +160,7 @@ test('a Web Worker that closes itself notifies its page', () => {
   const close = vi.fn()
   vi.stubGlobal('close', close)
   serveTasks({ work: () => 1 })
-  expect(said).toMatchObject([{ kind: 'ready', tellsEnd: true }])
+  expect(said).toMatchObject([{ kind: 'ready', version: VERSION }])
   globalThis.close()
   expect(said).toMatchObject([{ kind: 'ready' }, { kind: 'closes' }])
   expect(close).toHaveBeenCalledOnce()
