@@ -4,7 +4,6 @@ import type { FileKeeper, OpenOptions } from '../../../src/files/api.ts'
 import { FILES } from '../../../src/files/records.ts'
 import { Upload } from '../../../src/files/upload.ts'
 import { childrenOf } from '../../../src/recipes/nodes.ts'
-import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { timeOnLine } from '../../simulation/virtual-pool/photo-job.ts'
 import { type DeviceKit, VirtualPool } from '../../simulation/virtual-pool/virtual-pool.ts'
 import { zeros } from '../../simulation/virtual-pool/zero-files.ts'
@@ -49,11 +48,8 @@ it('a file with one user is fetched without a write', async () => {
   expect(await fetchers()).toEqual([])
 })
 
-it.each([
-  ['today', {}],
-  ['release 0.6', { release: RELEASE_0_6 }],
-])('a shared file leaves an origin of %s once, and spreads as a chain', async (_, kit) => {
-  const { fetchInOrder, copiesSent } = await open([kit])
+it('a shared file leaves its origin once, and spreads as a chain', async () => {
+  const { fetchInOrder, copiesSent } = await open()
   expect(Math.max(...(await fetchInOrder(1, 2, 3)))).toBeLessThan(1.5 * ONE_COPY)
   expect(copiesSent()).toBeLessThan(1.1)
 })

@@ -7,8 +7,7 @@ import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.t
 import { isPrefetched } from '../../../src/task-model/transitions.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_4 } from '../../simulation/tasks/releases.ts'
-import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
+import { ExecutorTabs, numbers } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
 
 let tabs: ExecutorTabs
@@ -121,17 +120,6 @@ test('a page that relays its channels starts a prefetched task only after its st
   // The lease of a prefetched task has the version 1.
   expect(await resultOf('work', numbers(12))).toContain(1)
   expect(unrecorded).toEqual([])
-})
-
-test.each(PLACES.slice(1))('a %s runs the batches of a page of 0.4', async (place) => {
-  let hasFailed = false
-  const work = async (n: number, { setup, shared }: TaskContext): Promise<number> => {
-    if (n !== 43 || hasFailed) return n + (await setup(() => shared))
-    hasFailed = true
-    throw new Error('once')
-  }
-  await tabs.work(place, () => ({ work }), { release: RELEASE_0_4 })
-  expect(await resultOf('work', numbers(60), { shared: 1, retry: 1 })).toEqual(numbers(61).slice(1))
 })
 
 test('handlers that await tasks which need their slots cause a warning, and slow handlers do not', async () => {

@@ -2,8 +2,9 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { AddOptions } from '../../../src/task-model/task-types.ts'
-import { RELEASE_0_6, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
+
+const ROUND_TRIP = 100
 
 let tabs: FileQueueTabs
 let here: OpenedPage
@@ -103,10 +104,10 @@ test('a call for another group finds the id and the key of a call that waits for
 })
 
 /** Adds 1,000 plain tasks on a slow line, and returns the virtual time and the transactions. */
-async function costOf(release: Release, group: string, ids: string | null = null) {
-  const { tab, queue } = await tabs.page({}, tabs.browser, release)
+async function costOf(group: string, ids: string | null = null) {
+  const { tab, queue } = await tabs.page()
   await tabs.until(queue.add('send', 'first', { group }))
-  tabs.lag = () => 50
+  tabs.lag = () => ROUND_TRIP / 2
   const multi = vi.spyOn(tab.client, 'multi')
   const began = tab.clock.now()
   const list = range(1000).map((n) => entry(n, ids === null ? { group } : { group, id: ids + n }))
@@ -116,11 +117,10 @@ async function costOf(release: Release, group: string, ids: string | null = null
 }
 
 test('1,000 plain tasks of an ordered group share one transaction, also if all ids are known', async () => {
-  const before = await costOf(RELEASE_0_6, 'g')
   for (const ids of [null, 'a', 'a']) {
-    const cost = await costOf(TODAY, 'g', ids)
+    const cost = await costOf('g', ids)
     expect(cost.transactions).toBe(1)
-    if (ids === null) expect(cost.time).toBeLessThanOrEqual(2 * before.time)
+    if (ids === null) expect(cost.time).toBeLessThanOrEqual(2 * ROUND_TRIP)
   }
 })
 
@@ -179,10 +179,10 @@ test('a keyed call can be aborted until its transaction is sent', async () => {
   expect(await runs(sent, last)).toEqual(['first', 'second', 'sent', 'last'])
 })
 
-test('plain tasks outside ordered groups are still pipelined', async () => {
-  const [before, today] = [await costOf(RELEASE_0_6, 'h'), await costOf(TODAY, 'h')]
-  expect(today.transactions).toBe(before.transactions)
-  expect(today.time).toBeLessThanOrEqual(before.time)
+test('plain tasks outside ordered groups are pipelined', async () => {
+  const { transactions, time } = await costOf('h')
+  expect(transactions).toBe(16)
+  expect(time).toBeLessThanOrEqual(ROUND_TRIP)
 })
 
 test.each(['replace', 'debounce', 'rerun'] as const)(

@@ -7,7 +7,6 @@ import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { reportCost } from '../../fixtures/costs.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { mixedSince, type Release } from '../../simulation/tasks/releases.ts'
 import { Browser } from '../files/stage.ts'
 import { ExecutorTabs, numbers, PLACES, type Place } from './executor-tabs.ts'
 
@@ -105,7 +104,7 @@ function checkCosts(plan: Plan, { seen, bad, harmless, badRuns, seconds }: Playe
   check('the failed loads', seen.failedLoads, { estimate: failedLoads, bound: 2 * failedLoads })
 }
 
-async function runJob(plan: Plan, release?: Release): Promise<Seen> {
+async function runJob(plan: Plan): Promise<Seen> {
   const tabs = new ExecutorTabs()
   tabs.isInLeadersProcess = true
   tabs.step = 100
@@ -174,7 +173,6 @@ async function runJob(plan: Plan, release?: Release): Promise<Seen> {
   const start = ({ place, slots }: Plan['able'][number], canLoad: boolean): Promise<void> =>
     tabs.work(place, engine(Symbol(place), place, canLoad), {
       slots,
-      release,
       browser: canLoad ? tabs.browser : new Browser(tabs, 'b2'),
     })
   for (const device of plan.able) await start(device, true)
@@ -316,7 +314,3 @@ test('after a long outage, a member without the model fails only what the guests
     able: [{ place: 'Web Worker of a guest', slots: 2 }],
     unable: { place: 'page', slots: 1 },
   }))
-
-test.each(mixedSince('0.6'))('a worker of %s completes a job without an incident', async (_, release) => {
-  await runJob(SOUND, release)
-})

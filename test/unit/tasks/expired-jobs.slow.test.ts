@@ -5,7 +5,7 @@ import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import { difference, includes, indexesOf, union } from '../../../src/task-client/jobs/spans.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_5, RELEASE_0_6, RELEASE_0_7, RELEASE_0_8, type Release } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -40,8 +40,8 @@ async function collect(jump = 0): Promise<void> {
   await tabs.pass(25_000, 250)
 }
 
-async function serve(release?: Release): Promise<void> {
-  await tabs.dispatch({}, 10_000, false, release)
+async function serve(): Promise<void> {
+  await tabs.dispatch()
   await tabs.until(here.queue.configure({ keep: 0 }))
   const book = (row: unknown, { shared }: TaskContext): unknown => {
     booked.push(shared ?? row)
@@ -72,29 +72,14 @@ test('a refused import says how to start again', async () => {
   expect(await tabs.until((await map(['header', 'b'])).result())).toEqual(['header', 'b'])
 })
 
-test.each([
-  ['today', undefined],
-  ['0.8', RELEASE_0_8],
-  ['0.7', RELEASE_0_7],
-  ['0.6', RELEASE_0_6],
-  ['0.5', RELEASE_0_5],
-])('an import is resumed after 29 days, under a dispatcher of %s', async (_, release) => {
-  await serve(release)
+test('an import is resumed after 29 days', async () => {
+  await serve()
   await interrupt()
   await collect(29 * DAY)
   expect(await tabs.until(here.queue.jobs())).toEqual([])
   await tabs.until((await map(numbers(60))).added)
   await collect()
   expect([booked.sort((a, b) => Number(a) - Number(b)), await exists()]).toEqual([numbers(60), false])
-})
-
-test('a page of 0.6 skips no input, and the head and the ledger then go with keepFor', async () => {
-  await serve()
-  await interrupt()
-  const others = numbers(60).map((n) => n + 100)
-  await tabs.until((await map(others, {}, await tabs.page({}, tabs.browser, RELEASE_0_6))).added)
-  await collect()
-  expect([new Set(booked.slice(40)), await exists(), await ledgerNodes()]).toEqual([new Set(others), false, []])
 })
 
 test.each([

@@ -5,7 +5,6 @@ import { TEMP_FOLDER_FULL } from '../../../src/task-model/records/failure.ts'
 import { NonRetryable } from '../../../src/task-model/task-error.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { Browser } from '../files/stage.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
@@ -204,14 +203,6 @@ test('each retry of a task whose setup keeps failing gets a download of its own'
   expect(await tabs.until(task.report())).toMatchObject({ fails: 1 })
   problem = null
   expect(await tabs.until(task.result(), 8000)).toBe(0)
-})
-
-test.each(PLACES.slice(1))('for a page of 0.6, a %s loads a failed setup again in each run', async (place) => {
-  await tabs.work(place, handlers, { release: RELEASE_0_6 })
-  await tabs.until(here.queue.add('work', 0))
-  await tabs.pass(1000)
-  problem = null
-  expect(await tabs.until((await tabs.until(here.queue.add('work', 1))).result(), 2000)).toBe(1)
 })
 
 test.each([

@@ -9,7 +9,6 @@ import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import type { AnyTasks } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
-import { RELEASE_0_6, RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 import { type FilePage, photo } from './file-queue-tabs.ts'
 
@@ -43,14 +42,12 @@ test.each([
   ['texts', text],
   ['typed arrays', (n: number) => new Float32Array(384).fill(n)],
   ['values that JSON lacks', (n: number) => (n % 9 === 0 ? undefined : new Set([text(n)]))],
-])('300 %s stay in the tree, and older releases read them', async (_, work) => {
+])('300 %s stay in the tree, and another page reads them', async (_, work) => {
   await tabs.work('page', () => ({ work }), { slots: 4 })
   await resultsOf(300)
   expect(tabs.held).toBe(0)
-  for (const release of [undefined, RELEASE_0_6, RELEASE_0_7, RELEASE_0_8]) {
-    const job = await tabs.until((await tabs.page({}, tabs.browser, release)).queue.job('j'))
-    expect(await tabs.until(job?.result() ?? Promise.reject())).toEqual(numbers(300).map<unknown>(work))
-  }
+  const job = await tabs.until((await tabs.page()).queue.job('j'))
+  expect(await tabs.until(job?.result() ?? Promise.reject())).toEqual(numbers(300).map<unknown>(work))
 })
 
 test.each(PLACES)('in a %s, a batch ends before its results outgrow a record', async (place) => {
@@ -98,7 +95,6 @@ test('results become files if a replicator does not answer', async () => {
 
 test('a worker that can ask no replicator keeps about 11 MB of batches, over all queues', async () => {
   serverLogs.clear()
-  serverLogs.add({})
   const { tab } = here
   for (const n of numbers(15)) {
     const queue = new TaskQueue<AnyTasks>({ ...tab, extras: LOADED_EXTRAS, files: tab.host }, `q${n % 3}`)

@@ -1,5 +1,6 @@
 // What a guest's trouble with one task does to its other tasks, its connection and its row.
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { TaskQueueOptions } from '../../../src/task-client/queue-options.ts'
@@ -7,11 +8,11 @@ import { createLink, listLinks } from '../../../src/task-model/guest-links.ts'
 import type { GuestNetwork, GuestTerms, ServeGuestsOptions } from '../../../src/task-model/guest-types.ts'
 import type { StandardSchema } from '../../../src/task-model/schemas.ts'
 import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
-import { type FromGuest, GuestChannel, REVISION, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
+import { type FromGuest, GuestChannel, type ToGuest } from '../../../src/task-worker/guests/guest-channel.ts'
 import { GuestRunner } from '../../../src/task-worker/guests/guest-runner.ts'
 import { PageExecutor } from '../../../src/task-worker/page-executor.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { mixedSince, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
 
@@ -36,16 +37,16 @@ const invite = (terms: Partial<GuestTerms> = {}) =>
   tabs.until(createLink(here.tab, { queue: 'q', tasks: ['work'], ...terms }, 'e'))
 
 /** Opens a serving page. Its guests use the link that was created last before that. */
-async function serve(options: ServeGuestsOptions & TaskQueueOptions<AnyTasks> = {}, release: Release = TODAY) {
+async function serve(options: ServeGuestsOptions & TaskQueueOptions<AnyTasks> = {}) {
   const { schemas, ...own } = options
-  const tab = await tabs.browser.tab(release === TODAY ? undefined : release)
+  const tab = await tabs.browser.tab()
   let accept: Parameters<GuestNetwork['listen']>[1] = ignore
   const listen: GuestNetwork['listen'] = (_, given) => {
     accept = given
   }
   const guestNetwork = async () => ({ ensemble: 'e', listen })
-  const context = { ...tab, extras: release.LOADED_EXTRAS, files: tab.host, guestNetwork }
-  await tabs.until(new release.TaskQueue<AnyTasks>(context, 'q', schemas && { schemas }).serveGuests(own))
+  const context = { ...tab, files: tab.host, guestNetwork }
+  await tabs.until(new TaskQueue<AnyTasks>(context, 'q', schemas && { schemas }).serveGuests(own))
   const connect = (page?: string) => {
     const [near, far] = memoryPipe()
     accept(far, undefined, page)
@@ -178,7 +179,7 @@ test('a guest that never gives a task up is dropped, and does not get that task 
   const { connect, guest } = await serve()
   const listener = { announced: ignore, received: ignore, closed: ignore, pinged: () => channel.ping() }
   const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel(connect('page'), here.tab.clock, listener)
-  channel.send({ kind: 'hello', names: ['work'], slots: 1, revision: REVISION })
+  channel.send({ kind: 'hello', names: ['work'], slots: 1, version: VERSION })
   const task = await tabs.until(here.queue.add('work', 0))
   await tabs.pass(185_000)
   expect(await rows()).toMatchObject([{ ended: expect.stringContaining('not given up') }])
@@ -194,7 +195,7 @@ test('a guest that never gives a task up is also dropped if its link has no time
   const { connect } = await serve()
   const listener = { announced: ignore, received: ignore, closed: ignore, pinged: () => channel.ping() }
   const channel: GuestChannel<ToGuest, FromGuest> = new GuestChannel(connect('page'), here.tab.clock, listener)
-  channel.send({ kind: 'hello', names: ['work'], slots: 1, revision: REVISION })
+  channel.send({ kind: 'hello', names: ['work'], slots: 1, version: VERSION })
   await tabs.until(here.queue.add('work', 0, { timeout: 2000 }))
   await tabs.pass(185_000)
   expect(await rows()).toMatchObject([{ ended: expect.stringContaining('not given up') }])
@@ -238,10 +239,10 @@ test('a Buffer arrives as bytes at any depth', async () => {
   expect(await tabs.until(job.result())).toEqual(expected)
 })
 
-describe.each([['today', TODAY] as const, ...mixedSince('0.5')])('at a serving page of %s', (_, release) => {
+describe('at a serving page', () => {
   test('a result that is too large leaves the guest connected', async () => {
     await invite()
-    ;(await serve({ resultBytesMax: 5000 }, release)).guest((n) => (n === 50 ? new Uint8Array(9000) : n), 2)
+    ;(await serve({ resultBytesMax: 5000 })).guest((n) => (n === 50 ? new Uint8Array(9000) : n), 2)
     const job = await tabs.until(here.queue.map('work', numbers(80)))
     await tabs.pass(5000)
     expect(await tabs.until(job.report())).toMatchObject({ done: 79, reason: expect.stringContaining('are 5000') })
@@ -250,7 +251,7 @@ describe.each([['today', TODAY] as const, ...mixedSince('0.5')])('at a serving p
 
   test('deleting the queue ends the links of an idle and a busy guest', async () => {
     await invite()
-    const { guest } = await serve({}, release)
+    const { guest } = await serve()
     const ends = [guest(never).ended, guest(never).ended]
     await tabs.until(here.queue.add('work', 0))
     await tabs.pass(500)

@@ -7,7 +7,6 @@ import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { NonRetryable, RetryAfter } from '../../../src/task-model/task-error.ts'
 import type { AddOptions, TaskContext } from '../../../src/task-model/task-types.ts'
 import type { TaskWorker } from '../../../src/task-worker/task-worker.ts'
-import { RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import { Browser } from '../files/stage.ts'
 import { type FilePage, FileQueueTabs } from './file-queue-tabs.ts'
 
@@ -119,7 +118,6 @@ test.each<[string, () => Promise<unknown>]>([
   ['there is room', async () => (room = 'ample')],
   ['the queue gets a rate', () => tabs.until(here.queue.configure({ rate: { limit: 1, per: 60_000 } }))],
   ['its group gets a concurrency', () => tabs.until(here.queue.configure({ eachGroup: { concurrency: 1 } }))],
-  ['a dispatcher of 0.7 takes over', () => tabs.dispatch({ depose: true }, 10_000, false, RELEASE_0_7)],
   [
     'another device can run it',
     async () => tabs.until((await tabs.page({}, new Browser(tabs, 'b2'))).queue.worker({ work: () => 0 })),
@@ -131,9 +129,9 @@ test.each<[string, () => Promise<unknown>]>([
   expect((await tabs.until(task.report())).fails).toBeGreaterThanOrEqual(3)
 })
 
-test('it stays with its worker when a dispatcher of 0.8 takes over, and completes there', async () => {
+test('it stays with its worker when another dispatcher takes over, and completes there', async () => {
   const task = await held()
-  await tabs.dispatch({ depose: true }, 10_000, false, RELEASE_0_8)
+  await tabs.dispatch({ depose: true })
   await tabs.pass(3000)
   expect(await tabs.until(task.report())).toMatchObject({ state: 'running', fails: 0 })
   problem = null

@@ -5,7 +5,6 @@ import { checkId, storedJobId, storedTaskId } from '../../../src/task-model/task
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { lazyQueue, QueueCode } from '../../../src/tasks/lazy-queue.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { mixedSince } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
 
 const NAME = 'Scan 2026-03-01 (1).pdf'
@@ -178,15 +177,13 @@ describe('in a queue', () => {
     expect(await tabs.until(batch.result())).toEqual([1])
   })
 
-  test.each(mixedSince('0.5'))('a dispatcher and a worker of %s run it under its stored id', async (_, release) => {
-    await tabs.dispatch({}, 10_000, false, release)
-    const old = await tabs.page({}, tabs.browser, release)
-    await tabs.until(old.queue.worker(handlers))
+  test('runs under its stored id, and a task can depend on such a job', async () => {
+    await tabs.dispatch()
+    await tabs.until(page.queue.worker(handlers))
     const id = '😀 '.repeat(127)
     expect(await resultOf(page.queue.add('id', null, { id: NAME }))).toBe(storedTaskId(NAME))
     const job = await tabs.until(page.queue.map('same', [1, 2], { id }))
     expect(await resultOf(page.queue.add('after', null, { after: [job] }))).toEqual([[1, 2]])
-    expect((await tabs.until(old.queue.jobs())).map((one) => one.id)).toEqual([storedJobId(id)])
   })
 
   test.each(['', 'x'.repeat(256), 'a\ud800', 7, null].map((id, i) => [i, id as string] as const))(

@@ -3,20 +3,13 @@
 import { afterEach, beforeEach, describe, expect, type Mock, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { JobProgress } from '../../../src/task-client/jobs/job-types.ts'
-import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { pausedJobsOf } from '../../../src/task-model/records/paused-jobs.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
-import { WatchedSettings } from '../../../src/task-worker/watched-settings.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
+import { RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import type { Tab } from '../recipes/tabs.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
-
-const OLDER = [
-  ['0.7', RELEASE_0_7],
-  ['0.8', RELEASE_0_8],
-] as const
 
 let tabs: ExecutorTabs
 let here: FilePage
@@ -92,8 +85,8 @@ describe('pause', () => {
     expect(versions).toContain(1)
   })
 
-  test.each([['today', undefined], ...OLDER] as const)('lets a page of %s add and configure', async (_, release) => {
-    const { queue } = await tabs.page({}, tabs.browser, release)
+  test('lets another page add and configure', async () => {
+    const { queue } = await tabs.page()
     async function* slowly(): AsyncGenerator<number> {
       for (const n of numbers(5)) yield sleep(here.tab.clock, 500).then(() => n)
     }
@@ -190,44 +183,6 @@ describe('pause', () => {
     }
     const one = await timeOf(jobs.slice(0, 1))
     expect(await timeOf(jobs.slice(1))).toBeLessThan(2 * one)
-  })
-
-  test('is ignored by a worker that has read it between two leaders, if the next one ignores it', async () => {
-    await tabs.until((await map('work', [1])).pause())
-    leader.expire()
-    await tabs.pass(100)
-    const settings = new WatchedSettings(new QueuePaths('q'))
-    expect((await tabs.until(settings.read(here.tab.client))).pausedJobs.size).toBe(1)
-    await tabs.dispatch({}, 10_000, false, RELEASE_0_8)
-    await tabs.pass(1000)
-    expect((await tabs.until(settings.read(here.tab.client))).pausedJobs.size).toBe(0)
-  })
-
-  test.each(OLDER)('says that a leader of %s ignores it, and holds under the next one', async (_, release) => {
-    leader.expire()
-    const old = await tabs.dispatch({}, 10_000, false, release)
-    const work = taking(400)
-    await tabs.work('page', () => ({ work }))
-    const job = await map('work', numbers(16))
-    await tabs.until(job.pause())
-    await tabs.pass(2000)
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('the leader runs Tabkeeper 0.8 or older')]])
-    expect((await tabs.until(job.report())).reason).toContain('its items still start, because the leader')
-    old.tab.expire()
-    await tabs.dispatch()
-    await tabs.pass(10_000)
-    const { done, open } = await tabs.until(job.progress())
-    expect([done > 0, open > 0, work.mock.calls.length]).toEqual([true, true, done])
-  })
-
-  test.each(OLDER)('names a worker of %s while that has items', async (_, release) => {
-    await tabs.work('page', () => ({ work: taking(2000) }), { release })
-    const job = await map('work', numbers(5))
-    await tabs.pass(500)
-    await tabs.until(job.pause())
-    expect((await tabs.until(job.report())).reason).toContain('a worker runs Tabkeeper 0.8 or older')
-    await tabs.pass(10_000)
-    expect(await tabs.until(job.report())).toMatchObject({ done: 1, reason: 'paused: resume() continues the job' })
   })
 })
 
@@ -333,12 +288,6 @@ describe('a batch', () => {
     const job = await withLongItem(place)
     await tabs.work('page', resumed)
     expect(await tabs.until(job.result())).toEqual(numbers(60).map((n) => (n === 43 ? { at: new Set([43]) } : null)))
-  })
-
-  test.each(OLDER)("gives a worker of %s no other item's checkpoint", async (_, release) => {
-    const job = await withLongItem('page')
-    await tabs.work('page', resumed, { release })
-    expect(await tabs.until(job.result())).toEqual(Array(60).fill(null))
   })
 })
 

@@ -7,7 +7,7 @@ import { taskIds } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import type { AnyTasks } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { RECENT, releasesSince } from '../../simulation/tasks/releases.ts'
+import { releasesSince } from '../../simulation/tasks/releases.ts'
 import { countRequests } from './counted-requests.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
@@ -169,13 +169,11 @@ test.each([10, 20])('reading many jobs of %i items does not list the queue for e
   expect(ofQueue()).toEqual(items === 10 ? [] : [`getChildren ${paths.tasks}`, `watch ${paths.tasks}`])
 })
 
-const READERS = RECENT.flatMap(([name, release]) => numbers(4).map((seed) => [name, seed, release] as const))
-
-test.each(READERS)('the list equals what %s reads job by job, seed %i', async (_, seed, release) => {
+test.each(numbers(4))('the list equals what another page reads job by job, seed %i', async (seed) => {
   await tabs.close()
   await begin(seed)
   const pick = <T>(all: readonly T[]): T => all[Math.floor(tabs.draw() * all.length)] as T
-  const old = await tabs.page({}, tabs.browser, release)
+  const other = await tabs.page()
   tabs.plain = seed % 2 === 1
   const reader = await tabs.openLasting()
   const list = watch(new TaskQueue(reader, 'q'))
@@ -188,7 +186,7 @@ test.each(READERS)('the list equals what %s reads job by job, seed %i', async (_
       const id = pick(ids)
       const job = await find(id)
       const inputs = numbers(pick([0, 3, 16, 17, 60]))
-      if (job === null) await add(pick([inputs, inputs, stopping(inputs)]), { id }, pick([here, old]))
+      if (job === null) await add(pick([inputs, inputs, stopping(inputs)]), { id }, pick([here, other]))
       else await tabs.until<unknown>(job[pick(['retry', 'cancel', 'delete'] as const)]())
       if (tabs.draw() < 0.2) pick([reader.cut, reader.expire])()
     }
@@ -196,7 +194,7 @@ test.each(READERS)('the list equals what %s reads job by job, seed %i', async (_
     // A reader that has missed the end of its session notices it after the session timeout.
     await tabs.pass(15_000)
     const expected: Record<string, unknown> = {}
-    for (const id of ids) expected[id] = await tabs.until(old.queue.job(id).then((job) => job?.progress()))
+    for (const id of ids) expected[id] = await tabs.until(other.queue.job(id).then((job) => job?.progress()))
     const listed = await list.now()
     expect(Object.fromEntries(listed.map(({ job, progress }) => [job.id, progress]))).toEqual(expected)
     for (const { job } of listed) {

@@ -198,15 +198,6 @@ test.each([
   expect(runs).toHaveLength(9)
 })
 
-test('a page of 0.6 refuses a job with a gap, and completes it once the gap can be filled', async () => {
-  special.set(2, fail)
-  const a = await first()
-  await tabs.errorOf((await second(a)).added)
-  expect(await secondIn06()).toContain('other inputs')
-  await repair(a, 2)
-  expect([await secondIn06(), sorted(taken())]).toEqual(['resolved', numbers(10)])
-})
-
 test('a job that 0.6 has continued with its own numbering gets no result twice', async () => {
   special.set(2, () => sleep(5000).then(fail))
   for (const n of numbers(10).slice(3)) special.set(n, () => sleep(2000))

@@ -4,7 +4,6 @@ import { taskIds } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { NonRetryable, NotOnThisDevice, RetryAfter } from '../../../src/task-model/task-error.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
-import { RELEASE_0_3 } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -126,13 +125,9 @@ test('a timeout, a result that cannot be sent, and a refused operation fail only
   expect((await tabs.until(job.failures())).map(({ index }) => index)).toEqual([100, 120, 150])
 })
 
-test('shared is stored once and is one object, and a dispatcher of release 0.3 keeps the whole job', async () => {
-  const dispatching = await tabs.open(10_000, false, RELEASE_0_3.Client)
-  await tabs.until(new RELEASE_0_3.Dispatcher(RELEASE_0_3.watchQueues(dispatching), {}).start())
+test('shared is stored once and is one object, and the whole job stays for keepFor', async () => {
+  await tabs.dispatch()
   await tabs.until(here.queue.configure({ keep: 0 }))
-  const old = await tabs.page({}, tabs.browser, RELEASE_0_3)
-  const oldHandler = vi.fn()
-  await tabs.until(old.queue.worker({ run: oldHandler }))
   const job = await tabs.until(
     here.queue.map('run', numbers(100), { shared: { model: photo('weights') }, keepFor: 300_000 }),
   )
@@ -144,7 +139,7 @@ test('shared is stored once and is one object, and a dispatcher of release 0.3 k
   await tabs.until(here.queue.drained())
   await tabs.pass(120_000)
   expect(await tabs.until(job.result())).toEqual(numbers(100).map((n) => `weights ${n}`))
-  expect([seen.size, tabs.held, oldHandler.mock.calls.length]).toEqual([1, 1, 0])
+  expect([seen.size, tabs.held]).toEqual([1, 1])
   await tabs.pass(150_000)
   // The dispatcher deletes ended tasks when it has something to do.
   await tabs.until(here.queue.add('other', 1))

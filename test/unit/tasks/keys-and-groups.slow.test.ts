@@ -15,8 +15,8 @@ afterEach(async () => {
 })
 
 describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', '😀'.repeat(255)])('name %#', (name) => {
-  test.each(RECENT)('is a dedup key and a group, also under a dispatcher of %s', async (_, release) => {
-    await tabs.dispatch({}, undefined, undefined, release)
+  test('is a dedup key and a group', async () => {
+    await tabs.dispatch()
     const { queue } = await tabs.openQueue()
     const add = (key: string) => tabs.until(queue.add('double', 1, { dedup: { key }, group: name }))
     const first = await add(name)

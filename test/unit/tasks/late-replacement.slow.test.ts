@@ -4,7 +4,6 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { AddOptions } from '../../../src/task-model/task-types.ts'
 import { SharedFile } from '../../../src/task-model/values/shared-file.ts'
-import { mixedSince, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { FileQueueTabs, type OpenedPage, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -23,9 +22,9 @@ afterEach(async () => {
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => void here.tab.clock.after(ms, resolve))
 
 /** Starts a dispatcher and a worker. Returns the list that gets the beginning of each input. */
-async function work(release: Release = TODAY): Promise<string[]> {
-  await tabs.dispatch({}, 10_000, false, release)
-  const { queue } = await tabs.page({}, tabs.browser, release)
+async function work(): Promise<string[]> {
+  await tabs.dispatch()
+  const { queue } = await tabs.page()
   const sent: string[] = []
   const send = async (input: Blob | string) =>
     sent.push((typeof input === 'string' ? input : await input.text()).slice(0, 9))
@@ -142,22 +141,22 @@ test('a burst of duplicates with files runs once beside a worker', async () => {
   expect(sent).toEqual(['file'])
 })
 
-test.each([
-  ...mixedSince('0.6').flatMap((row) => [['replace', ...row] as const, ['debounce', ...row] as const]),
-  ['replace', 'today', TODAY],
-] as const)('with %s, an overtaken task is cancelled even if the last is gone, in %s', async (mode, _, release) => {
-  const sent = await work(release)
-  delayCopies(20_000)
-  const options = { delay: 100, dedup: { key: 'k', mode } }
-  const first = here.queue.add('send', photo('first'), options)
-  const last = await tabs.until(here.queue.add('send', 'last', { ...options, id: 'last' }), 1000)
-  await tabs.until(last.result().then(() => last.delete()))
-  await expect(tabs.until(first.then((task) => task.result()))).rejects.toThrow('replaced by last')
-  await tabs.until(here.queue.drained())
-  expect(sent).toEqual(['last'])
-  await tabs.pass(600_000, 5000)
-  expect(tabs.held).toBe(0)
-})
+test.each(['replace', 'debounce'] as const)(
+  'with %s, an overtaken task is cancelled even if the last is gone',
+  async (mode) => {
+    const sent = await work()
+    delayCopies(20_000)
+    const options = { delay: 100, dedup: { key: 'k', mode } }
+    const first = here.queue.add('send', photo('first'), options)
+    const last = await tabs.until(here.queue.add('send', 'last', { ...options, id: 'last' }), 1000)
+    await tabs.until(last.result().then(() => last.delete()))
+    await expect(tabs.until(first.then((task) => task.result()))).rejects.toThrow('replaced by last')
+    await tabs.until(here.queue.drained())
+    expect(sent).toEqual(['last'])
+    await tabs.pass(600_000, 5000)
+    expect(tabs.held).toBe(0)
+  },
+)
 
 test('with rerun and no delay, both tasks run, as they do in the order of their calls', async () => {
   const options = { dedup: { key: 'k', mode: 'rerun' } } as const

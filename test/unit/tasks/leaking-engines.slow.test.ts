@@ -1,7 +1,5 @@
-// Compares today's rules for harmless errors with those of release 0.7, for which every error
-// counts.
+// What the rules for harmless errors cost with an engine that leaks, and with a sound one.
 import { expect, test } from 'vitest'
-import { RELEASE_0_7, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { ExecutorTabs, numbers } from './executor-tabs.ts'
 
@@ -24,7 +22,7 @@ function photosOf(size: number, shares: { readonly large?: number; readonly bad?
   })
 }
 
-async function upscale(photos: readonly Photo[], release: Release, { workers = 1, retry = 0 }: Setting = {}) {
+async function upscale(photos: readonly Photo[], { workers = 1, retry = 0 }: Setting = {}) {
   const tabs = new ExecutorTabs()
   tabs.isInLeadersProcess = true
   tabs.step = 100
@@ -40,7 +38,7 @@ async function upscale(photos: readonly Photo[], release: Release, { workers = 1
     }
     return { work }
   }
-  for (const _ of numbers(workers)) await tabs.work('Web Worker', engine, { release })
+  for (const _ of numbers(workers)) await tabs.work('Web Worker', engine)
   const job = await tabs.until(queue.map('work', photos, { retry: retry > 0 ? { max: retry, backoff: 50 } : 0 }))
   await tabs.until(job.added)
   while ((await tabs.until(job.progress())).open > 0) await tabs.pass(2000)
@@ -50,26 +48,23 @@ async function upscale(photos: readonly Photo[], release: Release, { workers = 1
   return { ...seen, goodFailed: failures.filter(({ index }) => photos[index] !== 'bad').length }
 }
 
-test.each<[string, Setting, number]>([
-  ['one worker', {}, 0],
-  ['two workers', { workers: 2 }, 0],
-  ['retries', { retry: 3 }, 0],
-  ['bad photos that cause the same error', {}, 0.05],
-])('with %s, a leaking engine fails few more good photos than in 0.7', async (_, setting, bad) => {
-  const photos = photosOf(300, { large: 0.4, bad })
-  const before = await upscale(photos, RELEASE_0_7, setting)
-  const today = await upscale(photos, TODAY, setting)
-  expect(today.goodFailed).toBeLessThanOrEqual(2 * before.goodFailed + 4)
+test.each<[string, Setting, number, number]>([
+  ['one worker', {}, 0, 42],
+  ['two workers', { workers: 2 }, 0, 32],
+  ['retries', { retry: 3 }, 0, 4],
+  ['bad photos that cause the same error', {}, 0.05, 34],
+])('with %s, a leaking engine fails few good photos', async (_, setting, bad, failedMax) => {
+  const { goodFailed } = await upscale(photosOf(300, { large: 0.4, bad }), setting)
+  expect(goodFailed).toBeLessThanOrEqual(failedMax)
 })
 
-test.each([0.05, 0.4, 0.9])(
-  'a sound engine runs no more bad inputs twice than in 0.7, at a share of %f',
-  async (bad) => {
-    const photos = photosOf(200, { bad })
-    const before = await upscale(photos, RELEASE_0_7)
-    const today = await upscale(photos, TODAY)
-    expect(today.goodFailed).toBe(0)
-    expect(today.badRuns).toBeLessThanOrEqual(before.badRuns)
-    expect(today.loads).toBeLessThanOrEqual(Math.max(2, before.loads / 2))
-  },
-)
+test.each([
+  { bad: 0.05, badRunsMax: 11, loadsMax: 2 },
+  { bad: 0.4, badRunsMax: 117, loadsMax: 33 },
+  { bad: 0.9, badRunsMax: 192, loadsMax: 87 },
+])('a sound engine runs few bad inputs twice, at a share of $bad', async ({ bad, badRunsMax, loadsMax }) => {
+  const { goodFailed, badRuns, loads } = await upscale(photosOf(200, { bad }))
+  expect(goodFailed).toBe(0)
+  expect(badRuns).toBeLessThanOrEqual(badRunsMax)
+  expect(loads).toBeLessThanOrEqual(loadsMax)
+})

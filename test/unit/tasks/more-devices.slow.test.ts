@@ -5,13 +5,12 @@ import { cases, fc } from '../../fixtures/fast-check.ts'
 import { householdOf, loseAfterAdding } from '../../simulation/devices/after-adding.ts'
 import { expectedOf, Household, LAPTOP } from '../../simulation/devices/household.ts'
 import { compare, SCENE, type Scene } from '../../simulation/devices/scenes.ts'
-import { TODAY } from '../../simulation/tasks/releases.ts'
 
 /** The estimate follows the scheduler closely, so a job may take this many times as long. */
 const MARGIN = 1.5
 
 async function check(scene: Scene): ReturnType<typeof compare> {
-  const found = await compare(scene, TODAY)
+  const found = await compare(scene)
   expect(found.alone.results).toEqual(expectedOf(scene.work))
   expect(found.together.results).toEqual(found.alone.results)
   expect(found.together.took).toBeLessThanOrEqual(MARGIN * found.bound)

@@ -5,7 +5,6 @@ import type { AddOptions, AnyTasks, TaskHandle } from '../../../src/task-model/t
 import { lazyQueue, QueueCode } from '../../../src/tasks/lazy-queue.ts'
 import { openQueue } from '../../../src/tasks/queue-chunk.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
-import { captureWarnings } from '../../fixtures/warnings.ts'
 import { RELEASE_0_5 } from '../../simulation/tasks/releases.ts'
 import { Browser, link } from '../files/stage.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
@@ -226,14 +225,8 @@ test('reports suspect no cycle where tasks only wait for a running one', async (
   ])
 })
 
-test('stopOnFailure needs ordered, and causes a warning under a leader of 0.5', async () => {
-  const warn = captureWarnings()
+test('stopOnFailure needs ordered', async () => {
   expect(await tabs.codeOf(here.queue.configure({ eachGroup: { stopOnFailure: true } }))).toBe('BadArguments')
-  await tabs.dispatch({}, 10_000, false, RELEASE_0_5)
-  await add('first')
-  await tabs.pass(500)
-  await tabs.until(here.queue.configure({ groups: { g: { ordered: true, stopOnFailure: true } } }))
-  expect(String(warn.mock.calls)).toMatch(/stopOnFailure has no effect/)
 })
 
 test('delete ends a run, and frees the id, the key and the files', async () => {

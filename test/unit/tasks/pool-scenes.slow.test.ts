@@ -2,7 +2,6 @@
 // the nightly run all of them.
 import { cases } from '../../fixtures/fast-check.ts'
 import { testFigures } from '../../fixtures/figures.ts'
-import { mixedSince, TODAY } from '../../simulation/tasks/releases.ts'
 import { SCENES } from '../../simulation/virtual-pool/scene-rows.ts'
 import { runScene } from '../../simulation/virtual-pool/virtual-scene.ts'
 
@@ -40,28 +39,16 @@ const RECORDED: Readonly<Record<string, { ci: number; nightly: number }>> = {
   slowResults: { ci: 1.96, nightly: 1.24 },
   weakPhone: { ci: 1.08, nightly: 1.02 },
   fullPhone: { ci: 0.79, nightly: 0.93 },
-  worker05: { ci: 1.27, nightly: 1.15 },
-  leader05: { ci: 1.29, nightly: 1.14 },
-  worker06: { ci: 1.26, nightly: 1.16 },
-  leader06: { ci: 1.23, nightly: 1.15 },
-  worker07: { ci: 1.13, nightly: 1.04 },
-  leader07: { ci: 1.13, nightly: 1.04 },
-  worker08: { ci: 1.13, nightly: 1.04 },
-  leader08: { ci: 1.13, nightly: 1.04 },
 }
 
-const releases = [TODAY, ...mixedSince('0.5').map(([, release]) => release)]
-
 testFigures(
-  Object.entries(SCENES)
-    .filter(([, { devices }]) => devices.every(({ release = TODAY }) => releases.includes(release)))
-    .map(([name, scene]) => ({
-      title: name,
-      recorded: cases(RECORDED[name] ?? { ci: 0, nightly: 0 }),
-      async measure() {
-        const items = cases({ ci: Math.ceil(scene.items / 3), nightly: scene.items })
-        const { took, limit } = await runScene({ ...scene, items })
-        return took / limit
-      },
-    })),
+  Object.entries(SCENES).map(([name, scene]) => ({
+    title: name,
+    recorded: cases(RECORDED[name] ?? { ci: 0, nightly: 0 }),
+    async measure() {
+      const items = cases({ ci: Math.ceil(scene.items / 3), nightly: scene.items })
+      const { took, limit } = await runScene({ ...scene, items })
+      return took / limit
+    },
+  })),
 )

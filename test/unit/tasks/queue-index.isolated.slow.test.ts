@@ -6,7 +6,6 @@ import type { AddOptions, AnyTasks, TaskReport } from '../../../src/task-model/t
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { TestEnsemble } from '../../../src/testing/index.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { OfflineDevice } from '../keeper/offline-device.ts'
 import type { Tab } from '../recipes/tabs.ts'
 import { countRequests } from './counted-requests.ts'
@@ -196,14 +195,14 @@ const QUERY = fc.record({
   limit: fc.constantFrom(2, 100),
   order: fc.constantFrom('added', 'id'),
 })
-const SETTING = fc.constantFrom('today', 'a leader of 0.6', "ZooKeeper's protocol")
+const SETTING = fc.constantFrom('with additions', "ZooKeeper's protocol")
 
 test('in any program, calls and watchers show what a new page finds by reading every task', async () => {
   const steps = fc.array(STEP, { minLength: 10, maxLength: 25 })
   const property = fc.asyncProperty(SETTING, steps, QUERY, async (setting, steps, query) => {
     await tabs.close()
     tabs = new QueueTabs()
-    await tabs.dispatch({}, 10_000, false, setting === 'a leader of 0.6' ? RELEASE_0_6 : undefined)
+    await tabs.dispatch()
     const other = await tabs.openLasting()
     tabs.plain = setting === "ZooKeeper's protocol"
     const page = await tabs.openLasting()

@@ -117,13 +117,12 @@ test('a second call supplies a file although a worker returns its task meanwhile
 })
 
 test.each([
-  ['a collection', 'today', () => numbers(3), undefined],
-  ['an iterator', 'today', () => numbers(3).values(), undefined],
-  ['a collection', '0.6', () => numbers(3), RELEASE_0_6],
-])('a second call with %s supplies the files of shared, under a dispatcher of %s', async (_, __, inputs, release) => {
+  ['a collection', () => numbers(3)],
+  ['an iterator', () => numbers(3).values()],
+])('a second call with %s supplies the files of shared', async (_, inputs) => {
   const map = ({ queue }: FilePage, logo: string) =>
     tabs.until(queue.map('stamp', inputs(), { id: 'j', shared: photo(logo), waitForCopy: false }))
-  await tabs.dispatch({}, 10_000, false, release)
+  await tabs.dispatch()
   const phone = await tabs.page({}, new Browser(tabs, 'b2'))
   await tabs.until((await map(phone, 'logo')).added)
   phone.tab.host.close()

@@ -2,7 +2,6 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_4 } from '../../simulation/tasks/releases.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
 
@@ -42,9 +41,8 @@ describe.each(PLACES)('in a %s', (place) => {
     expect(events).toEqual(['+a', '-a', '+b', '-b'])
   })
 
-  test('loading does not count towards the timeout, even for a dispatcher of 0.4', async () => {
-    const dispatching = await tabs.open(10_000, false, RELEASE_0_4.Client)
-    await tabs.until(new RELEASE_0_4.Dispatcher(RELEASE_0_4.watchQueues(dispatching), {}).start())
+  test('loading does not count towards the timeout', async () => {
+    await tabs.dispatch()
     const work = vi.fn((n: number, context: TaskContext) => (n < 30 ? 'a' : model(context, 25_000)))
     await tabs.work(place, () => ({ work }))
     expect(await resultOf('work', numbers(40), { shared: 'a', timeout: 500 })).toEqual(Array(40).fill('a'))

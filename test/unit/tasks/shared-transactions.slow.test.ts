@@ -1,21 +1,17 @@
-// Calls in an ordered group share transactions. Release 0.7 wrote each guarded task and each item
-// alone, so generated programs must have the same outcomes and the same order on both.
+// Calls in an ordered group share transactions. Generated programs must have the same outcomes and
+// the same order as when each call is awaited, and therefore written alone.
 import { expect, test, vi } from 'vitest'
 import type { AddOptions, AnyTasks } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { RELEASE_0_7, RELEASE_0_8, type Release, TODAY } from '../../simulation/tasks/releases.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at)
 const SEEDS = numbers(6)
-/** The dispatcher's release by seed. All other seeds have today's. */
-const OLDER_DISPATCHERS: Readonly<Record<number, Release>> = { 0: RELEASE_0_7, 3: RELEASE_0_8 }
-
 async function stage(seed: number) {
   const tabs = new FileQueueTabs(seed)
   tabs.isInLeadersProcess = true
-  await tabs.dispatch({}, 10_000, true, OLDER_DISPATCHERS[seed] ?? TODAY)
+  await tabs.dispatch({}, 10_000, true)
   const { queue } = await tabs.page()
   await tabs.until(queue.configure({ eachGroup: { ordered: true } }))
   /** Runs all tasks, closes the pages, and returns the inputs in the order of their runs. */
@@ -31,16 +27,16 @@ async function stage(seed: number) {
   return { tabs, finish }
 }
 
-async function trace(seed: number, release: Release) {
+async function trace(seed: number, calling: 'concurrently' | 'one by one') {
   const { tabs, finish } = await stage(seed)
   tabs.plain = seed % 2 === 1
-  const { queue, tab } = await tabs.page({}, tabs.browser, release)
+  const { queue, tab } = await tabs.page()
   const { draw } = new Tabs(seed)
   const pick = <T>(all: readonly T[]): T => all[Math.floor(draw() * all.length)] as T
   const multi = tab.client.multi.bind(tab.client)
   vi.spyOn(tab.client, 'multi').mockImplementation((...args) => {
     // The next frame, or its reply, is lost.
-    if (release === TODAY && tabs.draw() < 0.2)
+    if (calling === 'concurrently' && tabs.draw() < 0.2)
       tabs.fate = () => {
         tabs.fate = () => 'passes'
         return tabs.draw() < 0.3 ? 'cut before' : 'cut after'
@@ -72,15 +68,18 @@ async function trace(seed: number, release: Release) {
     const input = Object.keys(options).length === 0 ? inputOf(`${n}`) : `${n}`
     return (await queue.add('send', input, { id: `t${n}`, ...options })).id
   }
-  const calls = numbers(80).map((n) => call(n).catch(({ code, path }) => `${code} ${path}`))
+  const calls: Promise<string>[] = []
+  for (const n of numbers(80)) {
+    calls.push(call(n).catch(({ code, path }) => `${code} ${path}`))
+    if (calling === 'one by one') await tabs.until(Promise.all(calls))
+  }
   return { outcomes: await tabs.until(Promise.all(calls)), runs: await finish() }
 }
 
 test.each(SEEDS)(
-  'calls have the outcomes and the order of 0.7 and 0.8, despite lost replies, seed %i',
+  'concurrent calls have the outcomes and the order of awaited ones, despite lost replies, seed %i',
   async (seed) => {
-    const today = await trace(seed, TODAY)
-    for (const release of [RELEASE_0_7, RELEASE_0_8]) expect(today).toEqual(await trace(seed, release))
+    expect(await trace(seed, 'concurrently')).toEqual(await trace(seed, 'one by one'))
   },
 )
 

@@ -3,7 +3,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { removeUnused } from '../../../src/files/maintenance.ts'
 import type { JobResult } from '../../../src/task-client/jobs/job-types.ts'
-import { mixedSince, TODAY } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -35,21 +34,18 @@ async function indexesOf(results: AsyncIterable<JobResult<unknown>>): Promise<nu
   return indexes
 }
 
-test.each([['today', TODAY] as const, ...mixedSince('0.6')])(
-  'a loop that stalls gets all files under a dispatcher of %s, and they are deleted later',
-  async (_, release) => {
-    await tabs.dispatch({}, 10_000, false, release)
-    await tabs.until(here.queue.worker({ make: () => photo() }))
-    const job = await tabs.until(here.queue.map('make', numbers(20), { keepFor: 0, batches: false }))
-    const results = job.results()
-    await tabs.until(results.next())
-    await pass(150_000)
-    expect(await tabs.until(indexesOf(results))).toHaveLength(19)
-    tabs.server.wall += 600_000
-    await pass(25_000)
-    expect(tabs.held).toBe(0)
-  },
-)
+test('a loop that stalls gets all files, and they are deleted later', async () => {
+  await tabs.dispatch()
+  await tabs.until(here.queue.worker({ make: () => photo() }))
+  const job = await tabs.until(here.queue.map('make', numbers(20), { keepFor: 0, batches: false }))
+  const results = job.results()
+  await tabs.until(results.next())
+  await pass(150_000)
+  expect(await tabs.until(indexesOf(results))).toHaveLength(19)
+  tabs.server.wall += 600_000
+  await pass(25_000)
+  expect(tabs.held).toBe(0)
+})
 
 test('an ordered loop gets the files that have waited behind a slow item', async () => {
   await tabs.dispatch()

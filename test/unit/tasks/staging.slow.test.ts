@@ -4,7 +4,6 @@ import { sleep } from '../../../src/recipes/deadline.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import type { AddOptions, TaskContext, WorkerOptions } from '../../../src/task-model/task-types.ts'
 import { Household, LAPTOP, type Participant } from '../../simulation/devices/household.ts'
-import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { Device } from '../../simulation/virtual-pool/device.ts'
 import { addGuests } from '../../simulation/virtual-pool/virtual-guests.ts'
 import type { VirtualTab } from '../../simulation/virtual-pool/virtual-pool.ts'
@@ -110,21 +109,6 @@ describe('a task whose files are on their way', () => {
     expect(await leasesOf(phone)).toEqual(['0', '0'])
     await pass(5000)
     expect(await leasesOf(phone)).toEqual(['0'])
-  })
-
-  test.each([
-    ['a dispatcher of 0.6', { release: RELEASE_0_6 }, {}],
-    ['a worker of 0.6', {}, { release: RELEASE_0_6 }],
-  ])('keeps its first lease with %s, and fetches in its slot', async (_, laptop, phone) => {
-    const { work, add, pass, until, leasesOf, starts } = await open(laptop, phone)
-    const worker = await work('phone')
-    await until((await add({ ms: 300, file: new Blob(['small']) })).result())
-    await add({ ms: 600 })
-    const task = await add({ ms: 100, file: photo() })
-    await pass(3500)
-    expect([await until(task.state()), await leasesOf(worker)]).toEqual(['running', ['0']])
-    await until(task.result())
-    expect(starts).toHaveLength(3)
   })
 })
 

@@ -190,17 +190,13 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
     expect(warning).not.toHaveBeenCalled()
   })
 
-  test.each([
-    ['today', undefined],
-    ['0.8', RELEASE_0_8],
-    ['0.7', RELEASE_0_7],
-  ])('until then it stays whole, and the same inputs resume it, in a page of %s', async (_, release) => {
+  test('until then it stays whole, and the same inputs resume it in another page', async () => {
     await map(['file', 'bad'])
     await tabs.visitAfter(400)
     const parts = await tabs.partsOf(here, 'j')
-    const job = await map(['file', 'bad'], {}, await tabs.page({}, tabs.browser, release))
+    const job = await map(['file', 'bad'], {}, await tabs.page())
     expect(await tabs.until(job.progress())).toMatchObject({ done: 1, failed: 1 })
-    await tabs.visitAfter(1, RELEASE_0_8)
+    await tabs.visitAfter(1)
     expect([await tabs.partsOf(here, 'j'), await tabs.countFiles(here)]).toEqual([parts, 1])
   })
 

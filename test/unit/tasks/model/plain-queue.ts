@@ -50,8 +50,6 @@ export class PlainQueue {
   isPaused = false
   /** When each paused job was paused. */
   readonly pausedJobs = new Map<string, number>()
-  /** Since when the leader has been one that can pause jobs. */
-  pausesSince = 0
   readonly #settings: Settings
   readonly #now: () => number
 
@@ -136,7 +134,7 @@ export class PlainQueue {
 
   /** Checks the start of an item of this job. */
   startItem(job: string, isBatched: boolean): void {
-    const since = Math.max(this.pausedJobs.get(job) ?? Number.POSITIVE_INFINITY, this.pausesSince)
+    const since = this.pausedJobs.get(job) ?? Number.POSITIVE_INFINITY
     this.require(
       this.#now() < since + (isBatched ? BATCH_SLACK : SLACK),
       'pause',
@@ -150,8 +148,7 @@ export class PlainQueue {
   reported(job: string, { paused, open, reason }: { paused?: true; open: number; reason: string }): void {
     const isPaused = this.pausedJobs.has(job)
     this.require(paused === (isPaused || undefined), 'pause', `${job} has paused: ${paused}`)
-    const isIgnored = isPaused && this.pausesSince > this.#now()
-    const isRight = reason.startsWith('paused') === isPaused && reason.includes('leader runs') === isIgnored
+    const isRight = reason.startsWith('paused') === isPaused
     this.require(open === 0 || isRight, 'pause', `${job} reports: ${reason}`)
   }
 

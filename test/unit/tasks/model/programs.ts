@@ -105,12 +105,12 @@ const PAUSING_STEP = fc.oneof(
   { weight: 6, arbitrary: HOLD },
   { weight: 2, arbitrary: fc.record({ kind: oneOf('row worker'), place: oneOf('page', 'Web Worker', 'guest') }) },
   { weight: 1, arbitrary: fc.record({ kind: oneOf('reload'), names: oneOf('a', 'ab') }) },
-  { weight: 2, arbitrary: fc.record({ kind: oneOf('leader'), release: oneOf('0.7', '0.8', '0.8', 'today', 'today') }) },
+  { weight: 2, arbitrary: fc.record({ kind: oneOf('crash leader'), which: oneOf(0) }) },
   { weight: 4, arbitrary: fc.record({ kind: oneOf('pass'), ms: oneOf(1000, 3000) }) },
   { weight: 4, arbitrary: STEP },
 )
 
-/** Programs that pause jobs, among guests, reloads and leaders of earlier releases. */
+/** Programs that pause jobs, among guests, reloads and changes of the leader. */
 export const PAUSING_PROGRAM = fc.record({
   ...SETTINGS,
   ordered: oneOf<string[]>(['g'], [], []),
