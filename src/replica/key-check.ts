@@ -1,3 +1,4 @@
+import { toBase64 } from '../base/bytes.ts'
 import type { KeyProof } from '../sessions/key-proofs.ts'
 
 const ECDSA = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
@@ -11,7 +12,7 @@ export async function provenKey({ publicKey, signature, message }: KeyProof): Pr
     const { subtle } = crypto
     const key = await subtle.importKey('raw', publicKey, ECDSA, false, ['verify'])
     if (!(await subtle.verify(ECDSA, key, signature, message))) return null
-    return btoa(String.fromCharCode(...new Uint8Array(await subtle.digest('SHA-256', publicKey))))
+    return toBase64(new Uint8Array(await subtle.digest('SHA-256', publicKey)))
   } catch {
     // The public key is not a point on the curve.
     return null

@@ -19,7 +19,7 @@ import { committedOf, type Recovered, type StoredChange } from './txn-log.ts'
  * | 24 | the entries, encoded as in an IndexedDB record |
  *
  * An observer does not flush its records, and marks them by a negative generation. A power cut may
- * damage any of them, which loses nothing that was acknowledged. Releases up to 0.7 ignore them.
+ * damage any of them, which loses nothing that was acknowledged.
  *
  * A length of 0 marks the end; what follows it is stale. The file is overwritten from the start
  * after each move, because a flush is faster if the file's size has not changed.

@@ -30,7 +30,7 @@ export const isOutOfSpace = (error: unknown): boolean => String(error).includes(
 
 /** Resolves with `{}` if the browser reports nothing. WebKitGTK has no `navigator.storage`. */
 export const estimate = async (): Promise<StorageEstimate> =>
-  (await globalThis.navigator?.storage?.estimate?.().catch(swallow())) ?? {}
+  (await globalThis.navigator?.storage?.estimate().catch(swallow())) ?? {}
 
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
 

@@ -47,7 +47,7 @@ export function markEnding(locks: readonly string[]): void {
 /** Like `markEnding`, for the session of a stopped page. Returns false if that was refused. */
 export const markStopped = (lock: string): boolean => store(lock, 'ending')
 
-/** COMPAT(0.8): This is a second key, because 0.8 misreads any mark of a running page but `open`. */
+/** The key of a hidden page's deadline, which changes independently of the session's mark. */
 const hiddenKey = (lock: string): string => lock.replace(':session:', ':hidden:')
 
 /**

@@ -89,7 +89,7 @@ const NUMBERS = 3
 /**
  * Converts a lineage to its stored form, grouped by leader. A replica stores one `PeerProgress`
  * record for each replica that it knows, and the field `led` lists the epochs which that replica
- * led. Older versions of the library either preserve that field or drop it.
+ * led.
  */
 export function storedLineage(lineage: Lineage): Map<ReplicaId, number[]> {
   const led = new Map<ReplicaId, number[]>()
@@ -103,8 +103,8 @@ export function storedLineage(lineage: Lineage): Map<ReplicaId, number[]> {
 
 /**
  * Reads the lineage from `memory`, the stored `PeerProgress` records. Returns an empty lineage if
- * the stored one does not end with `currentEpoch`. An older version has then continued the log
- * without updating the lineage, which therefore cannot be trusted.
+ * the stored one does not end with `currentEpoch`. STORED(0.2): A release without lineages has then
+ * continued the log, so the stored one cannot be trusted.
  */
 export function readLineage(memory: readonly PeerProgress[], currentEpoch: number): Lineage {
   const lineage: EpochStart[] = []

@@ -3,7 +3,7 @@
 
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
-import { claimedBy, offeredBy } from '../../storage/names.ts'
+import { claimedBy } from '../../storage/names.ts'
 import type { Peer } from '../../zab/peer.ts'
 
 /** Longer than the pause between two votes of a replica without a leader, with its jitter. */
@@ -24,8 +24,7 @@ export function silentWorkers(
 ): [string | undefined, ReplicaId[]][] {
   const workers = new Map<string | undefined, ReplicaId[]>()
   for (const { name = '', clientId } of held) {
-    // An evicted worker has only its offer left, but its open log still blocks a tab of 0.7.
-    const identity = claimedBy(name) ?? offeredBy(name)
+    const identity = claimedBy(name)
     if (identity?.ensemble === ensemble) workers.set(clientId, [...(workers.get(clientId) ?? []), identity.replica])
   }
   return [...workers].filter(([, replicas]) => !replicas.some((id) => isHeard(peer, id)))

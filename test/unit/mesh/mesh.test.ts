@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { Mesh } from '../../../src/mesh/mesh.ts'
 import type { MemberStatus } from '../../../src/mesh/partners.ts'
+import { parseSignal } from '../../../src/signaling/parse-signal.ts'
 import type { MemberRole, Signal } from '../../../src/signaling/signal.ts'
 import type { MemberSignaling } from '../../../src/signaling/signaling.ts'
 
@@ -60,7 +62,7 @@ async function page(beforeJoin: (mesh: Mesh) => void = () => undefined) {
   beforeJoin(mesh)
   await joining
   const first = done.splice(0)
-  const head = { ensemble, from: small, incarnation: 1 }
+  const head = { ensemble, from: small, incarnation: 1, version: VERSION }
   return { mesh, clock, done, first, heard, otherEnsembles, head, hear: (signal: Signal) => hear(signal) }
 }
 
@@ -168,6 +170,27 @@ it('answers no routine announcement, unless it announces itself so seldom that o
   for (let id = 10; id < 40; id++) expect(announce(id, true)).toEqual([])
   for (let id = 40; id < 50; id++) announce(id, true)
   expect(announce(50, true)).toEqual(['here to 50'])
+})
+
+it('tells a member with a higher version that it ends, and opens no link to it', async () => {
+  const { done, head, hear } = await page()
+  hear({ ...head, version: VERSION + 1, kind: 'here', to: self, stands: 'leads', call: true })
+  expect(done).toEqual(['outdated'])
+})
+
+it('answers even a routine announcement of a lower version, whose sender then ends', async () => {
+  const { mesh, done, head, hear } = await page()
+  mesh.statusChanged(served('leads'))
+  done.length = 0
+  hear({ ...head, from: third, version: VERSION - 1, kind: 'announce', stands: 'observes', routine: true })
+  hear({ ...head, version: VERSION - 1, kind: 'outdated', stands: 'votes' })
+  expect(done).toEqual(['here to 3'])
+})
+
+it('reads the version of a newer signal whose kind it does not know', () => {
+  const head = { ensemble, from: small, incarnation: 1 }
+  expect(parseSignal({ ...head, version: VERSION + 1, kind: 'greeting' })?.version).toBe(VERSION + 1)
+  expect(parseSignal({ ...head, version: VERSION, kind: 'greeting' })).toBeNull()
 })
 
 it('immediately dials a member that is needed for a file', async () => {

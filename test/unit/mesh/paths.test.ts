@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { LinkBinding } from '../../../src/base/link.ts'
 import { CLOSED_BY_PEER, type ConnectionEvents, FAILED } from '../../../src/mesh/connection.ts'
@@ -181,7 +182,15 @@ describe('an attempt that waits for its ICE servers', () => {
 it('a page that is no member yet gets an answer to its question', async () => {
   const { say, sent } = await dialer()
   say({ kind: 'seek', ensemble: '0'.repeat(32) as EnsembleId, from: 77 as ReplicaId, incarnation: 0 })
-  expect(sent.at(-1)).toEqual({ kind: 'here', ensemble, from: large, incarnation: 1, to: 77, stands: 'observes' })
+  expect(sent.at(-1)).toEqual({
+    kind: 'here',
+    ensemble,
+    from: large,
+    incarnation: 1,
+    version: VERSION,
+    to: 77,
+    stands: 'observes',
+  })
 })
 
 it('descriptions without a certificate give no fingerprint', () => {

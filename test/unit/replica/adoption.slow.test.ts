@@ -292,34 +292,21 @@ test.each([
   expect(last.notices).toEqual([SHOW_OR_CLOSE])
 })
 
-test('an evicted tab is reported while its open log keeps a tab of 0.7 from using the vote', async () => {
-  const { time, disks } = await threeDead()
-  const last = new LastTab(time, 3, disks)
-  last.frozen.add(1).add(2)
-  last.evicted.add(1).add(2)
-  await time.advance(10_000)
-  expect(last.notices).toEqual([SHOW_OR_CLOSE])
-})
-
 test('a frozen tab without a vote is not blamed for a wait', async () => {
   const { time, disks } = await threeDead()
   const last = new LastTab(time, 3, disks)
-  last.unreadable.set(1, 'UpdateNeeded').set(2, 'UpdateNeeded')
+  last.unreadable.set(1, 'StorageFailed').set(2, 'StorageFailed')
   last.frozen.add(4)
   await time.advance(10_000)
   expect([last.replica.peer.role.kind, last.notices]).toEqual(['looking', []])
 })
 
-test('a log of a newer version is tried once, and does not keep others from being adopted', async () => {
+test('a log of a newer version ends the replica that wants to adopt it', async () => {
   const { time, disks } = await threeDead()
   const last = new LastTab(time, 3, disks)
   last.unreadable.set(1, 'UpdateNeeded')
-  last.frozen.add(2)
   await time.advance(10_000)
-  last.frozen.clear()
-  await time.until(() => last.adopted.has(2))
-  await during(time, last.client().create('/after'))
-  expect(last.countOf('1')).toBe(1)
+  expect([(await last.replica.inspect()).role, last.adopted.size]).toEqual(['stopped', 0])
 })
 
 test('a log that could not be read is tried again every few seconds, because the disk may only have been busy', async () => {

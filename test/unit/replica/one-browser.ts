@@ -7,7 +7,7 @@ import { Replica } from '../../../src/replica/replica.ts'
 import { type AdoptedLog, Adoption } from '../../../src/replica/service/adoption.ts'
 import { after } from '../../../src/replica/service/worker-platform.ts'
 import { Server } from '../../../src/sessions/server.ts'
-import { claimLock, offerPrefix } from '../../../src/storage/names.ts'
+import { claimLock } from '../../../src/storage/names.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { type MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { clientOf, helloOf, linkAll, Tab } from './tabs.ts'
@@ -39,8 +39,6 @@ export class LastTab {
   readonly elsewhere = new Set<number>()
   /** Replicas whose tabs are frozen, and hold their locks. */
   readonly frozen = new Set<number>()
-  /** Those of `frozen` whose claims were stolen. A tab of 0.7 has them, and cannot open the logs. */
-  readonly evicted = new Set<number>()
   /** Replicas whose logs cannot be read, and the error code. */
   readonly unreadable = new Map<number, ErrorCode>()
   /** Replicas whose logs can be read, but not used to start a replica. */
@@ -98,7 +96,7 @@ export class LastTab {
           if (state.serving) return
           const stop = platform.every(TIMES.adoptAloneAfter, () => {
             stop()
-            void this.adoption.look()
+            this.#look()
           })
         },
         leading: () => undefined,
@@ -117,7 +115,7 @@ export class LastTab {
         query: async () => ({
           held: [...this.frozen].map((replica) => {
             const identity = { ensemble: recovered.ensemble, replica: replica as ReplicaId }
-            const name = this.evicted.has(replica) ? `${offerPrefix(identity)}1` : claimLock(identity)
+            const name = claimLock(identity)
             return { name, clientId: `worker ${replica}` }
           }),
         }),
@@ -185,7 +183,12 @@ export class LastTab {
       },
     })
     this.replica.start()
-    platform.every(LOOK_MS, () => void this.adoption.look())
+    platform.every(LOOK_MS, () => this.#look())
+  }
+
+  /** Looks for votes as the worker's service does. */
+  #look(): void {
+    this.adoption.look().catch((error: KeeperError) => this.replica.outdated(error))
   }
 
   client(): Client {

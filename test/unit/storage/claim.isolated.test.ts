@@ -168,15 +168,6 @@ describe('claimReplica', () => {
     expect(await take()).not.toBeNull()
   })
 
-  it('does not adopt an identity if its holder is of a build without the second lock', async () => {
-    const { claim, databases, locks } = browser()
-    const before = await claim()
-    const { ensemble, replica } = before.recovered
-    await before.release()
-    void locks.request(replicaLock({ ensemble, replica }), {}, () => new Promise(() => {}))
-    expect(await claimIdentity({ ...TERMS, databases, locks }, { ensemble, replica })).toBeNull()
-  })
-
   it('deletes the remains of a crashed creator, and creates an ensemble', async () => {
     const { claim, databases } = browser()
     const left = databaseName('shop', { ensemble: 'f'.repeat(32) as EnsembleId, replica: 5 as ReplicaId })
@@ -299,13 +290,16 @@ describe('claimReplica', () => {
       expect(await content(here.databases, name)).toEqual(before)
     })
 
-    it('does not prevent the claim of another log, of a known format', async () => {
+    it('prevents the claim of an older log of its ensemble, but not that of another ensemble', async () => {
       const here = browser()
       const [old, young] = [await here.claim(), await here.claim()]
+      const other = await here.claim({ create: 'always' })
       await young.log.write([{ kind: 'append', entries: [{ ...raised, zxid: makeZxid(0, 1) }] }], STRICT)
-      await Promise.all([old.release(), young.release()])
-      const claimed = await here.claim()
-      expect(claimed.recovered.replica).toBe(old.recovered.replica)
+      await Promise.all([old.release(), young.release(), other.release()])
+      for (const options of [{}, { ensemble: old.recovered.ensemble }])
+        await expect(here.claim(options)).rejects.toMatchObject({ code: 'UpdateNeeded' })
+      const claimed = await here.claim({ ensemble: other.recovered.ensemble })
+      expect(claimed.recovered.replica).toBe(other.recovered.replica)
     })
   })
 
@@ -404,11 +398,6 @@ describe('claimReplica', () => {
     const ensemble = 'a'.repeat(32) as EnsembleId
     const joined = await browser().claim({ create: 'never', ensemble })
     expect(joined).toMatchObject({ founded: false, recovered: { ensemble, entries: [] } })
-  })
-
-  it('names the API that the platform lacks', async () => {
-    const { claim } = browser()
-    await expect(claim({ databases: {} as IDBFactory as never })).rejects.toMatchObject({ code: 'Unsupported' })
   })
 })
 

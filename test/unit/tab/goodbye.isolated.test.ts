@@ -34,6 +34,7 @@ test.each<[string, Partial<typeof UNHEARD>, boolean]>([
   const host = { replica: {}, leave: () => ({}) }
   const parts = {
     started: { ensemble: 'e', replica: 1, endedSessions: [] },
+    options: {},
     signaling: { servers: { status: servers.map((open) => ({ open })) } },
   }
   const tab = new Tab(host as unknown as WorkerHost, parts as unknown as TabParts)

@@ -24,5 +24,5 @@ test('a log of a later build is refused before anything of it is applied', () =>
   const log = { baseConfig: raised(2), entries: [txn(z(1, 2))] }
   expect(() => demandReadable(log, 2)).not.toThrow()
   expect(() => demandReadable(log, 1)).toThrow(expect.objectContaining({ code: 'UpdateNeeded' }))
-  expect(() => demandReadable({ baseConfig: null, entries: [raised(3)] }, 2)).toThrow(/format 3, this version knows 2/)
+  expect(() => demandReadable({ baseConfig: null, entries: [raised(3)] }, 2)).toThrow(/version 3, and this one has 2/)
 })
