@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type ClientOptions, WebSocket } from 'ws'
-import { APPEND, FLAGS, HOLD, READ, TAG_BYTES } from '../../../src/base/server-log-protocol.ts'
+import { APPEND, FLAGS, HOLD, READ, TAG_BYTES, UPLOAD, UPLOAD_BLOCK } from '../../../src/base/server-log-protocol.ts'
 
 /** A message of the server: JSON, a `block`, or `closed`. */
 export type Message = { readonly type: string; readonly bytes?: unknown; readonly [field: string]: unknown }
@@ -67,6 +67,16 @@ export class Client {
 
   append(kind?: number, content?: Buffer): Promise<Message> {
     this.push(kind, content)
+    return this.next()
+  }
+
+  /** Replaces all blocks by an uploaded snapshot of one block, while `record` is appended. */
+  async upload(snapshot: Buffer, record: Buffer): Promise<Message> {
+    const { next, tag } = this.end
+    this.#request(UPLOAD, next, tag, randomBytes(8))
+    await this.next()
+    await this.append(APPEND, record)
+    this.#request(UPLOAD_BLOCK, next - 1, tag, snapshot)
     return this.next()
   }
 

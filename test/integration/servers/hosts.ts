@@ -40,7 +40,7 @@ export abstract class CommandHost implements ServerHost {
   protected readonly ports: number[] = []
   readonly programs: Program[] = []
   readonly #count: number
-  /** The build that the next process runs. */
+  /** The arguments with which Node runs the next process. */
   cli: readonly string[]
   #flags: readonly string[] = []
   abstract readonly keep: string
@@ -120,8 +120,14 @@ export class PostgresHost extends CommandHost {
     return this.#balancer?.url ?? ''
   }
 
-  override async start(...flags: string[]): Promise<void> {
+  /** Starts the database alone, unless it is running. */
+  async startDatabase(): Promise<Postgres> {
     this.#database ??= await Postgres.start()
+    return this.#database
+  }
+
+  override async start(...flags: string[]): Promise<void> {
+    await this.startDatabase()
     await super.start(...flags, ...(await this.prepare()))
     this.#balancer ??= await this.balancer(this.balance)
   }

@@ -48,6 +48,14 @@ export class Postgres {
     return (await client.query(text).finally(() => client.end())).rows
   }
 
+  /** Returns the statements that create the database's tables and rows again. */
+  async dump(): Promise<string> {
+    const args = ['--inserts', '--no-owner', '-d', this.urlOf()]
+    const { stdout } = await promisify(execFile)(programOf('pg_dump'), args, { maxBuffer: 2 ** 28 })
+    // The lines with a backslash are commands for psql.
+    return stdout.replace(/^(--|\\).*\n/gm, '')
+  }
+
   async start(): Promise<void> {
     const args = ['-D', 'data', '-h', '127.0.0.1', '-p', String(this.#port), '-k', '']
     this.#program = new Program(programOf('postgres'), args, this.#user)

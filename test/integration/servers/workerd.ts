@@ -23,16 +23,19 @@ function installMiniflare(): string {
 /** A Worker with the configuration of the example, in the real workerd. */
 export class WorkerdHost implements ServerHost {
   readonly #folder = mkdtempSync(join(tmpdir(), 'tabkeeper-workerd-'))
+  /** Where the Durable Objects store their data. */
+  readonly objects: string = join(this.#folder, 'objects')
   readonly #entry: string
-  /** The module that the Worker imports as `tabkeeper/cloudflare` at its next start. */
-  library: string
-  #bundled = ''
+  /** The module that the Worker imports as `tabkeeper/cloudflare`. */
+  readonly #library: string
+  /** Code that runs before the Worker's own. */
+  intro = ''
   #program: Program | null = null
   url = ''
 
   constructor(entry = 'examples/cloudflare/worker.ts', library = 'src/cloudflare/index.ts') {
     this.#entry = pathOf(entry)
-    this.library = library
+    this.#library = library
   }
 
   get urls(): readonly string[] {
@@ -46,13 +49,12 @@ export class WorkerdHost implements ServerHost {
   /** Flags of `tabkeeper signal` become variables. The example's own name a third party, and are unused. */
   async start(...flags: string[]): Promise<void> {
     const scriptPath = join(this.#folder, 'worker.js')
-    if (this.#bundled !== this.library) {
+    if (this.url === '') {
       // An alias would lose against the paths in tsconfig.json.
-      const resolveId = (id: string): string | null => (id === 'tabkeeper/cloudflare' ? pathOf(this.library) : null)
+      const resolveId = (id: string): string | null => (id === 'tabkeeper/cloudflare' ? pathOf(this.#library) : null)
       const made = await rolldown({ input: this.#entry, plugins: [{ name: 'library', resolveId }] })
-      await made.write({ file: scriptPath, format: 'es' })
-      this.#bundled = this.library
-      this.url ||= `ws://127.0.0.1:${await freePort()}/`
+      await made.write({ file: scriptPath, format: 'es', intro: this.intro })
+      this.url = `ws://127.0.0.1:${await freePort()}/`
     }
     const config = JSON.parse(readFileSync(pathOf('examples/cloudflare/wrangler.json'), 'utf8'))
     const [{ name, class_name: className }] = config.durable_objects.bindings
@@ -61,7 +63,7 @@ export class WorkerdHost implements ServerHost {
       ...{ scriptPath, modules: true, modulesRoot: this.#folder, compatibilityDate: config.compatibility_date },
       port: Number(new URL(this.url).port),
       durableObjects: { [name]: { className, useSQLite: config.migrations[0].new_sqlite_classes.includes(className) } },
-      durableObjectsPersist: join(this.#folder, 'objects'),
+      durableObjectsPersist: this.objects,
       bindings: Object.fromEntries(
         pairs.flatMap((flag, i) => (i % 2 ? [] : [[variableOf(flag.slice(2)), pairs[i + 1]]])),
       ),
@@ -78,7 +80,7 @@ export class WorkerdHost implements ServerHost {
 
   /** An estimate by the largest database, because the objects have no common total. */
   async bytes(): Promise<number> {
-    const folder = join(this.#folder, 'objects')
+    const folder = this.objects
     const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((one) => one.endsWith('.sqlite'))
     return Math.max(...files.map((file) => statSync(join(folder, file)).size))
   }

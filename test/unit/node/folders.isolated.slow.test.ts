@@ -8,14 +8,17 @@ import { ClassicLevel } from 'classic-level'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../../src/node/commands.ts'
 import { Gateway, type SignalOptions, SignalServer } from '../../../src/node/index.ts'
-import { cliOf, HAS_HISTORY } from '../../fixtures/releases/built.ts'
-import { RELEASES, type Release } from '../../fixtures/releases/releases.ts'
+import { restoreFolder } from '../../fixtures/recorded-folders.ts'
+import { recordedSince } from '../../fixtures/recordings.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 import { Client, hex, SNAPSHOT } from '../../integration/servers/client.ts'
+import { BLOCKS, blockOf, TOPICS } from '../../integration/servers/stored-logs.ts'
 import { connected, overTcp } from '../../integration/zookeeper/clients.ts'
 import { Command, type CommandOptions } from './command.ts'
 import { foreignFolder, writeForeign } from './foreign-files.ts'
 import { closedLater, device, folder, group, HANDLERS, PATIENCE, WITH_TSX } from './node-devices.ts'
+import { openedInPlace, setClockTo } from './recorded.ts'
+import { SECRET } from './stored-jobs.ts'
 
 const listen = { host: '127.0.0.1', port: 0 }
 const LISTEN = ['--listen', '127.0.0.1:0']
@@ -73,11 +76,8 @@ async function expectLog(options: SignalOptions, { topic, block }: { topic: stri
   await server.close()
 }
 
-/** Writes with the shell of the gateway's release, because today's client refuses 0.1 and 0.2. */
-async function writeNode(gateway: Command, options?: CommandOptions): Promise<void> {
-  const args = ['shell', '-s', `127.0.0.1:${await gateway.waitFor(PORT)}`, 'create', '/kept', 'x'.repeat(50_000)]
-  if (options === undefined) await run(...args)
-  else expect(await start(args, options).exit).toEqual([0, null])
+async function writeNode(gateway: Command): Promise<void> {
+  await run('shell', '-s', `127.0.0.1:${await gateway.waitFor(PORT)}`, 'create', '/kept', 'x'.repeat(50_000))
 }
 
 async function expectNode(data: string): Promise<void> {
@@ -172,9 +172,30 @@ async function compact(path: string): Promise<void> {
   await db.close()
 }
 
-describe.skipIf(!HAS_HISTORY).each(RELEASES)('a folder of release %s opens whole, where it is', (release: Release) => {
-  const options = (): { readonly cli: string } => ({ cli: cliOf(release) })
+const WHOLE_LOG = { topic: TOPICS.whole, block: Buffer.concat(BLOCKS) }
 
+/** Writes the files of a recording into a new folder, and sets the clock to its time. */
+function recorded(release: string, scene: string, top = folder()): string {
+  setClockTo(restoreFolder(release, scene, top))
+  return top
+}
+
+async function expectRecordedNodes({ address }: Gateway): Promise<void> {
+  const client = await connected(overTcp(address.port))
+  await client.sync('/')
+  expect((await client.getData('/kept')).data).toHaveLength(50_000)
+  expect((await client.getChildren('/kept')).children).toHaveLength(50)
+  await client.setData('/kept/n49', 'still writable')
+  await client.close()
+}
+
+async function expectRecordedGateway(data: string): Promise<void> {
+  const gateway = closedLater(await Gateway.start({ listen, data }))
+  await expectRecordedNodes(gateway)
+  await gateway.close()
+}
+
+describe('a recorded folder opens whole, where it is', () => {
   /** Runs `check` on a copy of the folder as it is, and on the folder after a compaction. */
   async function inBothStates(top: string, databases: string[], check: (path: string) => Promise<void>): Promise<void> {
     const warnings = captureWarnings()
@@ -195,50 +216,58 @@ describe.skipIf(!HAS_HISTORY).each(RELEASES)('a folder of release %s opens whole
     expect(warnings).not.toHaveBeenCalled()
   }
 
-  test('of a gateway', async () => {
-    const data = folder()
-    const command = start(['gateway', ...LISTEN, '--data', data], options())
-    await writeNode(command, options())
-    await kill(command)
-    await inBothStates(data, [''], expectNode)
+  test.each(recordedSince('0.1'))('of a gateway of %s', async (release) => {
+    await inBothStates(recorded(release, 'gateway'), [''], expectRecordedGateway)
   })
 
-  if (release >= '0.2')
-    test('of signal --data', async () => {
-      const top = folder()
-      const command = start(['signal', ...LISTEN, '--data', top, '--first-start'], options())
-      const topic = await found(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
-      command.kill('SIGTERM')
-      await command.exit
-      await inBothStates(top, [''], async (data) => expectFounded((await serve({ data })).url, topic))
-    })
+  test.each(recordedSince('0.1'))('of two gateways of %s that form an ensemble', async (release) => {
+    const top = await openedInPlace(recorded(release, 'two-gateways'))
+    const ensemble = { name: 'home', secret: SECRET, signal: [(await serve({})).url] }
+    const starts = ['first', 'second'].map((name) => Gateway.start({ listen, data: join(top, name), ensemble }))
+    for (const gateway of await Promise.all(starts.map((start) => start.then(closedLater))))
+      await expectRecordedNodes(gateway)
+  })
 
-  if (release >= '0.3')
-    test('of signal --keep, and of its backup', async () => {
-      const [top, backup] = [folder(), folder()]
-      const command = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options())
-      const log = await writeLog(`ws://127.0.0.1:${await command.waitFor(PORT)}`)
-      command.kill('SIGTERM')
-      await command.exit
-      const hasBackup = release >= '0.4'
-      if (hasBackup) expect(await start(['backup', top, backup], options()).exit).toEqual([0, null])
-      for (const path of hasBackup ? [top, backup] : [top])
-        await inBothStates(path, ['logs', 'founded'], (keep) => expectLog({ keep }, log))
-    })
+  test.each(recordedSince('0.2'))('of signal --data of %s', async (release) => {
+    await inBothStates(recorded(release, 'signal-data'), [''], async (data) =>
+      expectFounded((await serve({ data })).url, TOPICS.whole),
+    )
+  })
 
-  if (release >= '0.3')
-    test('that a gateway and a signaling server share', async () => {
-      const top = folder()
-      const server = start(['signal', ...LISTEN, '--keep', top, '--first-start'], options())
-      const log = await writeLog(`ws://127.0.0.1:${await server.waitFor(PORT)}`)
-      const gateway = start(['gateway', ...LISTEN, '--data', top], options())
-      await writeNode(gateway, options())
-      server.kill('SIGTERM')
-      await Promise.all([server.exit, kill(gateway)])
-      await inBothStates(
-        top,
-        ['', 'logs'],
-        async (path) => void (await Promise.all([expectNode(path), expectLog({ keep: path }, log)])),
-      )
-    })
+  test.each(recordedSince('0.3'))('of signal --keep of %s', async (release) => {
+    await inBothStates(recorded(release, 'signal-keep'), ['logs', 'founded'], (keep) => expectLog({ keep }, WHOLE_LOG))
+  })
+
+  test.each(recordedSince('0.3'))('with a log of %s whose ensemble has no name', async (release) => {
+    const { url } = await serve({ keep: recorded(release, 'signal-keep') })
+    expect(await (await Client.log(url, hex(), TOPICS.unnamed)).read()).toEqual([blockOf(0)])
+  })
+
+  // Later servers know where a record ends, and discard an incomplete one.
+  test('with a log of 0.3 that ends in half a record, which only a page can recognize', async () => {
+    const { url } = await serve({ keep: recorded('0.3', 'signal-keep') })
+    expect(await (await Client.log(url, TOPICS.cut)).read()).toEqual(BLOCKS.slice(0, 3))
+  })
+
+  // Windows allows no carriage return in a name.
+  test.skipIf(process.platform === 'win32')('of 0.4, which took a mistyped name for that of a folder', async () => {
+    const keep = recorded('0.4', 'signal-keep', join(folder(), 'kept\r'))
+    const notice = vi.fn()
+    await expectLog({ keep, notice }, WHOLE_LOG)
+    expect(notice).toHaveBeenCalledWith(expect.stringContaining('looks mistyped'))
+  })
+
+  test.each(recordedSince('0.4'))('of a backup of %s', async (release) => {
+    await inBothStates(recorded(release, 'signal-backup'), ['logs', 'founded'], (keep) =>
+      expectLog({ keep }, WHOLE_LOG),
+    )
+  })
+
+  test.each(recordedSince('0.3'))('that a gateway and a signaling server of %s share', async (release) => {
+    await inBothStates(
+      recorded(release, 'signal-and-gateway'),
+      ['', 'logs'],
+      async (path) => void (await Promise.all([expectRecordedGateway(path), expectLog({ keep: path }, WHOLE_LOG)])),
+    )
+  })
 })

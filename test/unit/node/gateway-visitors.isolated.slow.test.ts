@@ -3,13 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Keeper } from '../../../src/index.ts'
 import { Gateway, nodeHost, WebSocketProxy } from '../../../src/node/index.ts'
-import { DISPATCHER_LOCK } from '../../../src/task-dispatcher/page-dispatcher.ts'
 import { LEADERS_DISPATCHER } from '../../../src/task-model/nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { Relay } from '../../browser/relay.ts'
-import { cliOf, HAS_HISTORY, importBuilt } from '../../fixtures/releases/built.ts'
-import { RECENT_RELEASES, type Release } from '../../fixtures/releases/releases.ts'
-import { freePort, tabkeeper } from '../../integration/servers/process.ts'
+import { Command } from './command.ts'
 import { HERE } from './networked-devices.ts'
 import { closedLater, folder, group } from './node-devices.ts'
 
@@ -23,22 +20,9 @@ const proxyTo = async (...ports: number[]): Promise<number> =>
   closedLater(await WebSocketProxy.start({ listen: HERE, zookeeper: ports.map((port) => ({ ...HERE, port })) })).address
     .port
 
-const withReleases = test.skipIf(!HAS_HISTORY)
-
 let opened = 0
-async function visit(server: string, release?: Release): Promise<Keeper> {
-  const today = { Keeper, nodeHost }
-  const build = release === undefined ? today : await importBuilt<typeof today>(release, 'node.js')
-  return closedLater(await build.Keeper.open({ ensemble: `app-${opened++}`, server, host: await build.nodeHost() }))
-}
-
-/** Runs a command of a release, and resolves with its port. */
-async function released(release: Release, ...args: string[]): Promise<number> {
-  const port = await freePort()
-  const program = tabkeeper([...args, '--listen', at(port)], {}, [cliOf(release)])
-  onTestFinished(async () => void (await program.stop()))
-  await program.prints(new RegExp(`${port}`))
-  return port
+async function visit(server: string): Promise<Keeper> {
+  return closedLater(await Keeper.open({ ensemble: `app-${opened++}`, server, host: await nodeHost() }))
 }
 
 async function runJob(keeper: Keeper, inputs = ['a', 'b']): Promise<void> {
@@ -100,26 +84,15 @@ async function sessionOf(keeper: Keeper): Promise<unknown> {
   return (await keeper.getData('/mine')).stat.ephemeralOwner
 }
 
-withReleases.each(RECENT_RELEASES)(
-  "today's client runs a job with the standalone gateway and the proxy of %s",
-  async (release) => {
-    const port = await released(release, 'gateway', '--data', folder())
-    const keeper = await visit(`ws://${at(await released(release, 'proxy', '--zookeeper', at(port)))}`)
-    await runJob(keeper)
-    // A standalone gateway dispatches since 0.8. For an older one, the client does.
-    expect((await keeper.exists(LEADERS_DISPATCHER)) === null).toBe(release === '0.7')
-  },
-)
-
-withReleases.each(RECENT_RELEASES)("a client of %s works with today's gateway, proxy and clients", async (release) => {
+test('clients behind a proxy take turns with one queue of a standalone gateway', async () => {
   const server = `ws://${at(await proxyTo(await gateway()))}`
-  const first = await visit(server, release)
+  const first = await visit(server)
   await runJob(first)
-  const today = await visit(server)
-  await runJob(today)
+  const second = await visit(server)
+  await runJob(second)
   await first.close()
-  await runJob(await visit(server, release))
-  await expect.poll(async () => (await today.getChildren(DISPATCHER_LOCK)).children).toHaveLength(2)
+  await runJob(await visit(server))
+  expect(await second.exists(LEADERS_DISPATCHER)).not.toBeNull()
 })
 
 test('the proxy reports a silent server, and notices by itself that it is back', async () => {
@@ -154,9 +127,22 @@ test('without a file store, errors give advice that works', async () => {
   expect(await (await larger.add('echo', input)).result()).toBe(input)
 })
 
-withReleases('no task expires or starts early when the clock of the dispatching client is set forward', async () => {
-  const queue = (await visit(at(await released('0.7', 'gateway', '--data', folder())))).queue('mail')
-  await queue.worker({ echo })
+test('no task expires or starts early when the clock of the dispatching client is set forward', async () => {
+  // The gateway has its own process, so that its clock stays right.
+  const server = new Command(['gateway', '--listen', at(0), '--data', folder()])
+  onTestFinished(async () => {
+    server.kill('SIGKILL')
+    await server.exit
+  })
+  const owner = await visit(at(Number(await server.waitFor(/ at 127\.0\.0\.1:(\d+)/))))
+  await owner.addAuth('digest', 'ann:secret')
+  await runJob(owner)
+  // The client dispatches a queue that the gateway may not use.
+  await owner.setAcl(INVOICES.ctl, OWNER_ONLY)
+  await runJob(owner)
+  const session = await sessionOf(owner)
+  await expect.poll(async () => (await owner.exists(INVOICES.lead))?.ephemeralOwner).toBe(session)
+  const queue = owner.queue('invoices')
   const delayed = await queue.add('echo', 1, { delay: HOUR / 2 })
   const expiring = await queue.add('other', 2, { expires: HOUR / 2 })
   await (await queue.add('echo', 3)).result()

@@ -1,9 +1,7 @@
 // Guests in Node, which reach a member through a real signaling server.
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { WebSocket } from 'ws'
+import { expect, onTestFinished, test } from 'vitest'
 import { workFor } from '../../../src/index.ts'
 import { nodeHost, SignalServer } from '../../../src/node/index.ts'
-import { HAS_HISTORY, importBuilt } from '../../fixtures/releases/built.ts'
 import { closedLater, device, group, PATIENCE } from './node-devices.ts'
 
 const ignore = (): void => undefined
@@ -47,17 +45,4 @@ test('a guest names the status with which a signaling server refuses it', async 
   })
   expect(first.message).toMatch(/\b401\b/)
   expect(first.message).not.toMatch(/is down|token=old/)
-})
-
-test.skipIf(!HAS_HISTORY)('a guest of 0.6 is dropped once for a large result, and does the rest', async () => {
-  vi.stubGlobal('WebSocket', WebSocket)
-  onTestFinished(() => void vi.unstubAllGlobals())
-  const old = await importBuilt<{ workFor: typeof workFor }>('0.6', 'page/tabkeeper.js')
-  const { queue, link } = await serving(4)
-  const work = vi.fn((n: unknown) => (n === 0 ? new Uint8Array(9000) : n))
-  closedLater(await old.workFor(link, { work }, { onNotice: ignore }))
-  const job = await queue.map('work', [0, 1, 2, 3])
-  await expect.poll(() => job.report(), PATIENCE).toMatchObject({ done: 3, reason: expect.stringContaining('5000') })
-  await expect.poll(() => queue.guests(), PATIENCE).toMatchObject([{ done: 3, refused: 1, ended: null }])
-  expect(work.mock.calls.filter(([n]) => n === 0)).toHaveLength(1)
 })
