@@ -25,7 +25,7 @@ import { Chroot } from './chroot.ts'
 import { type Created, checkIfMissing, createIfMissing, createNode } from './create.ts'
 import type { Connector } from './frame-pipe.ts'
 import type { KeyAuth, KeyPair } from './key-auth.ts'
-import type { CheckNames, ClientOptions, OptionsKind } from './options.ts'
+import type { CallGate, CheckNames, ClientOptions, OptionsKind } from './options.ts'
 import { ownedNodes } from './owned-nodes.ts'
 import { failure, Requests } from './requests.ts'
 import { Session } from './session.ts'
@@ -56,6 +56,7 @@ export class Client implements ZnodeClient {
   readonly #keys: Set<KeyPair>
   readonly #keyAuth: KeyAuth | undefined
   readonly #checkNames: CheckNames | undefined
+  readonly #gate: CallGate | undefined
   #closing: Promise<void> | null = null
 
   /**
@@ -76,7 +77,9 @@ export class Client implements ZnodeClient {
     const onError = options.onError ?? uncaught
     this.#chroot = new Chroot(options.chroot)
     this.#listeners = new StateListeners(onError)
-    this.#requests = new Requests((call) => this.#session.submit(call))
+    this.#requests = new Requests((call, request) =>
+      this.#gate === undefined ? this.#session.submit(call) : this.#gate.submit(call, request),
+    )
     ownedNodes.set(this, this.#requests.owned)
     // `previous` is the client of an expired session, which this one replaces. This one inherits
     // its keys, credentials and watches.
@@ -105,8 +108,10 @@ export class Client implements ZnodeClient {
       watchesOffline: options.watchesOffline ?? false,
       rewatch: (since, resumes) => this.#watches.rewatch(since, resumes),
       resumed: (all) => this.#watches.interrupted(all ? 'resumed' : 'resync', this.lastZxid),
+      olderServer: options.onOlderServer,
       changed: (change) => this.#changed(change),
     })
+    this.#gate = options.gate?.(this, (call) => this.#session.submit(call))
   }
 
   /** For the functions in callback-watches.ts. */
@@ -126,7 +131,7 @@ export class Client implements ZnodeClient {
   get sessionTimeout(): number {
     return this.#session.timeout
   }
-  /** The version of the protocol's additions that the server has granted, or 0. */
+  /** VERSION if the server has granted the protocol's additions, and 0 on a ZooKeeper server. */
   get additions(): number {
     return this.#session.additions
   }
@@ -361,7 +366,9 @@ export class Client implements ZnodeClient {
   async addAuth(scheme: string, auth: Uint8Array | string): Promise<void> {
     if (typeof scheme !== 'string' || scheme === '') throw refuse('scheme', 'must be a name')
     if (typeof auth !== 'string' && !isBytes(auth)) throw refuse('auth', 'must be a Uint8Array or a string')
-    return this.#session.authenticate(scheme, typeof auth === 'string' ? utf8(auth) : auth)
+    const answered = this.#session.authenticate(scheme, typeof auth === 'string' ? utf8(auth) : auth)
+    this.#gate?.credentialsAdded()
+    return answered
   }
 
   async addKey(pair: KeyPair, options: CallOptions = {}): Promise<void> {

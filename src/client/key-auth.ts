@@ -1,4 +1,4 @@
-import { concat } from '../base/bytes.ts'
+import { concat, toBase64 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { keyChallenge } from '../base/key-proof.ts'
@@ -28,7 +28,7 @@ export async function keyId(publicKey: CryptoKey): Promise<string> {
   if (!isP256(publicKey, 'public')) throw refuse('publicKey', 'must be a public key for ECDSA with P-256')
   if (!publicKey.extractable) throw refuse('publicKey', 'must be one that can be exported')
   const digest = await subtle().digest('SHA-256', await rawOf(publicKey))
-  return btoa(String.fromCharCode(...new Uint8Array(digest)))
+  return toBase64(new Uint8Array(digest))
 }
 
 /**

@@ -1,5 +1,7 @@
 import type { SessionId } from '../base/ids.ts'
+import type { Request } from '../jute/protocol.ts'
 import type { Op } from './api.ts'
+import type { PendingCall } from './call.ts'
 import type { Client } from './client.ts'
 import type { Clock } from './clock.ts'
 import type { KeyAuth } from './key-auth.ts'
@@ -13,6 +15,13 @@ export interface CheckNames {
 
 /** Selects the table of known options in call-options.ts. */
 export type OptionsKind = 'call' | 'read' | 'version' | 'create' | 'stream'
+
+/** Stands between a client and its session, and may delay calls. It must keep their order. */
+export interface CallGate {
+  submit(call: PendingCall, request: Request): void
+  /** Called when the session has gained an identity, and with it perhaps new rights. */
+  credentialsAdded(): void
+}
 
 export interface ClientOptions {
   readonly clock: Clock
@@ -74,6 +83,10 @@ export interface ClientOptions {
    * calls the clients in a replica's Web Worker.
    */
   readonly checkNames?: CheckNames
+  /** Creates the gate of a new client. `send` passes a call on to the session. */
+  readonly gate?: (client: Client, send: (call: PendingCall) => void) => CallGate
+  /** Called whenever a server of an older version has refused the client, which keeps retrying. */
+  readonly onOlderServer?: (message: string) => void
   /**
    * Receives the errors that listeners and watch callbacks throw. By default they become uncaught
    * errors, as with DOM events.

@@ -1,4 +1,5 @@
-import { ADDITIONS_VERSION, type Offer } from '../jute/headers.ts'
+import { VERSION } from '../base/build.ts'
+import type { Offer } from '../jute/headers.ts'
 import { nextNumber } from '../jute/numbers.ts'
 
 /**
@@ -19,11 +20,8 @@ export class RequestNumbers {
    * its own writes, and the id lets the ensemble tell the two sequences apart.
    */
   readonly numberingId: number
-  /**
-   * The zxid at which the ensemble started to track this numbering. 0 if it is not known yet,
-   * undefined if the server does not report it.
-   */
-  since: number | undefined = 0
+  /** The zxid at which the ensemble started to track this numbering, or 0 if it is not known. */
+  since = 0
   #last = 0
   #lastRead = READ_FIRST
   /**
@@ -39,7 +37,7 @@ export class RequestNumbers {
   /** The field of the connect request that offers Tabkeeper's protocol extensions. */
   get offer(): Offer {
     const { numberingId, since } = this
-    return { version: ADDITIONS_VERSION, numberingId, ...(since === undefined ? {} : { since }) }
+    return { version: VERSION, numberingId, since }
   }
 
   /** Returns the next number for a write. */

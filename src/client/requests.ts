@@ -10,10 +10,10 @@ export { failure } from './call.ts'
 
 /** Encodes typed requests, wraps them in calls, and submits these to the session. */
 export class Requests {
-  readonly #submit: (call: PendingCall) => void
+  readonly #submit: (call: PendingCall, request: Request) => void
   readonly owned: OwnedNodes = new OwnedNodes()
 
-  constructor(submit: (call: PendingCall) => void) {
+  constructor(submit: (call: PendingCall, request: Request) => void) {
     this.#submit = submit
   }
 
@@ -23,7 +23,7 @@ export class Requests {
    */
   ask<K extends ResponseKind, T>(request: Request & { readonly kind: K }, terms: AskTerms<K, T>): Promise<T> {
     const call = this.prepare(request, terms)
-    this.#submit(call)
+    this.#submit(call, request)
     return call.promise
   }
 

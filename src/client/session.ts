@@ -1,8 +1,9 @@
+import { VERSION } from '../base/build.ts'
 import { debug, swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { NO_SESSION, type SessionId } from '../base/ids.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
-import { ADDITIONS_VERSION_MIN, type ConnectResponse, type WatcherEvent } from '../jute/headers.ts'
+import type { ConnectResponse, WatcherEvent } from '../jute/headers.ts'
 import { afterMicrotasks } from './after-microtasks.ts'
 import type { ClientState, StateChange } from './api.ts'
 import type { FailureCode, PendingCall } from './call.ts'
@@ -12,6 +13,7 @@ import { Credentials } from './credentials.ts'
 import { EventCursor } from './event-cursor.ts'
 import type { Connector, FramePipe } from './frame-pipe.ts'
 import type { MakeOfflineReads } from './offline-reads.ts'
+import { newerServer, OLDER_SERVER } from './other-version.ts'
 import { ReconnectTimer } from './reconnect-timer.ts'
 import { RequestNumbers } from './request-numbers.ts'
 import { sessionError } from './session-error.ts'
@@ -57,6 +59,8 @@ export interface SessionTerms {
    * missed, and false if it could not.
    */
   readonly resumed: (all: boolean) => void
+  /** See `ClientOptions.onOlderServer`. */
+  readonly olderServer: ((message: string) => void) | undefined
   readonly changed: (change: StateChange) => void
 }
 
@@ -66,7 +70,6 @@ interface SessionEnd {
   readonly reason: string
 }
 
-const OLDER_SERVER = 'the page or gateway that serves this client runs an older release: reload or update it'
 /** How long a read of an expired session waits for the page's replica, in milliseconds. */
 const LAST_READ_MS = 1000
 const NO_PASSWORD = new Uint8Array(16)
@@ -104,7 +107,7 @@ export class Session {
    * inherited.
    */
   #hasProvenKeys: boolean
-  /** The version of the additions that the last connection was granted, or 0. */
+  /** VERSION if the last connection was granted the additions, and 0 on a ZooKeeper server. */
   additions = 0
   /**
    * True while watches may rest on reads from before this session. The ensemble may have continued
@@ -394,6 +397,7 @@ export class Session {
           if (err === 0) this.#credentials.accepted()
           else this.finish('AuthFailed', 'the server refused the credentials')
         },
+        otherVersion: (version) => this.#otherVersion(version),
         unanswered: () => this.#reconnect.unanswered(),
         lost: (reason, repeatable, full) => {
           // `full` means that the server accepts no more clients.
@@ -431,13 +435,19 @@ export class Session {
   }
 
   /**
-   * Handles a server that cannot serve this client. A client that never had a session ends with
-   * `code`, and this returns true. Any other client should retry, and this returns false.
+   * Handles a server that is full. A client that never had a session ends with TooManySessions, and
+   * this returns true. Any other client should retry, and this returns false.
    */
-  #endIfNew(reason: string, code: FailureCode = 'TooManySessions'): boolean {
+  #endIfNew(reason: string): boolean {
     if (this.#id !== NO_SESSION || this.#terms.previous !== undefined) return false
-    this.finish(code, reason)
+    this.finish('TooManySessions', reason)
     return true
+  }
+
+  /** Ends the session if the server is newer. An older server is retried until it is updated. */
+  #otherVersion(version: number): void {
+    if (version > VERSION) this.finish('UpdateNeeded', newerServer(version))
+    else this.#terms.olderServer?.(OLDER_SERVER)
   }
 
   /**
@@ -449,8 +459,9 @@ export class Session {
       this.finish('SessionExpired', 'the session is over')
       return
     }
-    if (response.grant !== undefined && response.grant.version < ADDITIONS_VERSION_MIN) {
-      if (!this.#endIfNew(OLDER_SERVER, 'UpdateNeeded')) connection.end(OLDER_SERVER)
+    if (response.grant !== undefined && response.grant.version !== VERSION) {
+      this.#otherVersion(response.grant.version)
+      connection.end('the server has another version')
       return
     }
     this.#id = response.sessionId
@@ -464,7 +475,7 @@ export class Session {
     // `grant.since` is the zxid at which it began to track them.
     this.additions = response.grant?.version ?? 0
     if (response.grant?.continued !== true) this.#restartNumbers()
-    this.#numbers.since = response.grant?.since
+    this.#numbers.since = response.grant?.since ?? 0
     if (this.resumes) connection.startNumbering(this.#numbers)
     for (const packet of this.#credentials.packets()) connection.addSpecial(packet)
     // Restore the watches. With a grant, the server replays all events after `since`, and the

@@ -3,6 +3,7 @@
  * prefix (see packets.ts). The decoders throw only DecodeError. The buffers that they return are
  * views into the packet.
  */
+import { ERROR_CODES } from '../base/errors.ts'
 import {
   type ConnectRequest,
   type ConnectResponse,
@@ -88,6 +89,17 @@ export function encodeReply<K extends ResponseKind>(
 /** Encodes an error reply, which consists of the header only. */
 export const encodeError = (header: ReplyHeader): Uint8Array<ArrayBuffer> =>
   packet((writer) => writeReplyHeader(writer, header))
+
+/**
+ * Encodes the answer to an offer of another version: an error reply in place of the connect
+ * response, with the server's version as its xid. Every version must keep this layout.
+ */
+export const encodeVersionRefusal = (version: number): Uint8Array<ArrayBuffer> =>
+  encodeError({ xid: version, zxid: 0, err: ERROR_CODES.Unimplemented })
+
+/** Returns the server's version if this is the header of `encodeVersionRefusal`, or else null. */
+export const refusingVersion = ({ xid, err }: ReplyHeader): number | null =>
+  err === ERROR_CODES.Unimplemented ? xid : null
 
 /**
  * Encodes a watch event. `zxid` is that of the change. It is 0 for changes that a client missed

@@ -1,3 +1,4 @@
+import { VERSION } from '../base/build.ts'
 import type { FramePipe } from '../base/frame-pipe.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -97,7 +98,10 @@ export class ThinClientAcceptor {
       this.#parts.onSeek?.(client)
       if (this.#role === null) return
       if (this.#isFull) return this.#full(client)
-      signaling.send({ kind: 'here', ensemble, from: self, incarnation, to: client, stands: this.#role }, client)
+      signaling.send(
+        { kind: 'here', ensemble, from: self, incarnation, version: VERSION, to: client, stands: this.#role },
+        client,
+      )
     } else if (signal.kind === 'signal' && signal.to === self && signal.ensemble === ensemble)
       this.#step(client, signal.attempt, signal.data)
   }
@@ -112,7 +116,7 @@ export class ThinClientAcceptor {
    */
   #full(client: ReplicaId): void {
     const { ensemble, self, incarnation, signaling } = this.#parts
-    signaling.send({ kind: 'full', ensemble, from: self, incarnation, to: client }, client)
+    signaling.send({ kind: 'full', ensemble, from: self, incarnation, version: VERSION, to: client }, client)
   }
 
   /**
@@ -120,13 +124,15 @@ export class ThinClientAcceptor {
    * description if the client's WebRTC makes none. It replaces that client's earlier connection.
    */
   #step(client: ReplicaId, attempt: number, step: Negotiation): void {
+    // Without a signaling server, this member cannot accept a relayed connection.
+    if (step.type === 'socket' && this.#parts.withRelay === undefined) return
     const known = this.#clients.get(client)
     if (known?.attempt === attempt) {
       if (known.connection !== null) known.connection.signal(step)
       else if (known.steps.length < STEPS_MAX) known.steps.push(step)
       return
     }
-    const isFirst = step.type === 'offer' || (step.type === 'socket' && this.#parts.withRelay !== undefined)
+    const isFirst = step.type === 'offer' || step.type === 'socket'
     if (!isFirst || attempt < (known?.attempt ?? 0)) return
     if (known !== undefined) this.#end(client, known)
     if (this.#role === null) return

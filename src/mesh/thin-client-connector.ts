@@ -1,3 +1,4 @@
+import { VERSION } from '../base/build.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { FramePipe } from '../base/frame-pipe.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
@@ -25,6 +26,8 @@ export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'si
   readonly files?: (channel: RTCDataChannel) => void
   /** Called with the `talk` data channel, which carries channel messages between pages. */
   readonly talk?: (channel: RTCDataChannel) => void
+  /** If set, members of another version are reported to it, and are not connected to. */
+  readonly otherVersion?: (version: number) => void
 }
 
 /** How long the chosen member may take to answer a description, in milliseconds. */
@@ -200,7 +203,11 @@ export class ThinClientConnector {
       call.connection?.signal(signal.data)
     } else if (this.#search !== null && (signal.kind === 'here' || signal.kind === 'full')) {
       if (signal.kind === 'here') this.#ensemble ??= signal.ensemble
-      if (signal.ensemble === (this.#ensemble ?? signal.ensemble)) this.#search.answered(signal.from, signal.kind)
+      if (signal.ensemble !== (this.#ensemble ?? signal.ensemble)) return
+      const { version = 0 } = signal
+      const { otherVersion } = this.#parts
+      if (version === VERSION || otherVersion === undefined) this.#search.answered(signal.from, signal.kind)
+      else otherVersion(version)
     }
   }
 }

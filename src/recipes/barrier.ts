@@ -290,8 +290,9 @@ export class DoubleBarrier extends Opaque {
 }
 
 /**
- * True if the round's data lists the node `own` as admitted. Older versions write the word `begun`
- * instead of a list, which admits everyone.
+ * True if the round's data lists the node `own` as admitted.
+ *
+ * STORED(0.3): A round has the word `begun` instead of a list, which admits everyone.
  */
 function admits(data: Uint8Array | null, own: string): boolean {
   const names = data === null ? '' : fromUtf8(data)

@@ -1,7 +1,8 @@
+import { VERSION } from '../base/build.ts'
 import { NO_SESSION, type SessionId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { Zxid } from '../base/zxid.ts'
-import { ADDITIONS_VERSION, type Grant, type Offer } from '../jute/headers.ts'
+import type { Grant, Offer } from '../jute/headers.ts'
 import type { Request } from '../jute/protocol.ts'
 import type { SimpleRequest } from '../jute/requests.ts'
 import { aclBytes, type Identity } from '../tree/acl.ts'
@@ -82,13 +83,10 @@ export class ServerEnd {
    * valid for this connection only.
    */
   numberingId = 0
-  /** The negotiated version of Tabkeeper's extensions to ZooKeeper's protocol, or 0 for none. */
-  additions = 0
-  /**
-   * The zxid at which the client believes that its sequence of request numbers began. Undefined if
-   * it did not send one.
-   */
-  numberedSince: number | undefined
+  /** True if the client uses Tabkeeper's extensions to ZooKeeper's protocol. */
+  hasAdditions = false
+  /** The zxid at which the client believes that its sequence of request numbers began, or 0. */
+  numberedSince = 0
   /** The client has read the replies up to this request number. */
   repliesRead = 0
   /** True once a complete `resumeWatches` was handled. A second one gets no replay of changes. */
@@ -147,7 +145,7 @@ export class ServerEnd {
    * Otherwise the last one replaces the others (ZOOKEEPER-4466).
    */
   get watchesCoexist(): boolean {
-    return this.additions >= 2
+    return this.hasAdditions
   }
 
   /**
@@ -171,7 +169,7 @@ export class ServerEnd {
     if (offer === undefined) return
     this.numberingId = offer.numberingId
     this.numberedSince = offer.since
-    this.additions = Math.min(offer.version, ADDITIONS_VERSION)
+    this.hasAdditions = true
   }
 
   /**
@@ -181,11 +179,9 @@ export class ServerEnd {
    * connection, so the two are equal if the sequence begins with this connection.
    */
   grantFor(since: Zxid, now: Zxid): Grant {
-    const { additions: version, numberedSince } = this
-    if (numberedSince === undefined) return { version, continued: since !== now }
     // If the client remembers a different `since`, the sequence has restarted without its
     // knowledge, and its older request numbers are invalid.
-    return { version, continued: since !== now && since === numberedSince, since }
+    return { version: VERSION, continued: since !== now && since === this.numberedSince, since }
   }
 
   /**

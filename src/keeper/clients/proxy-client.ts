@@ -2,24 +2,23 @@ import type { Connector } from '../../client/frame-pipe.ts'
 import { webSocketPipe } from '../../client/web-socket-pipe.ts'
 import type { Inspection } from '../api.ts'
 import { AwakeClock } from '../awake-clock.ts'
-import type { Backend } from '../backend.ts'
+import type { Backend, TabListener } from '../backend.ts'
 import { reportBlockedServers } from '../joining/blocked-servers.ts'
-import { ClientBackend } from './client-backend.ts'
+import { ServerBackend } from './server-backend.ts'
 
 /**
  * A page that is a client of ZooKeeper servers, through a WebSocket proxy. It has no replica, no
  * links to other pages, and no storage.
  */
-export class ProxyClient extends ClientBackend {
+export class ProxyClient extends ServerBackend {
   readonly connect: Connector
   readonly lateNotice: Backend['lateNotice']
   readonly #name: string
   /** The proxy's address without its query, which may hold a secret. */
   readonly #server: string
 
-  /** `warn` is called if a browser permission blocks the connection to the proxy. */
-  constructor(ensemble: string, server: string, warn: (message: string) => void) {
-    super(new AwakeClock())
+  constructor(ensemble: string, server: string, notice: TabListener['notice']) {
+    super(new AwakeClock(), notice)
     this.#name = ensemble
     const { protocol, host, pathname } = new URL(server)
     this.#server = `${protocol}//${host}${pathname}`
@@ -30,7 +29,11 @@ export class ProxyClient extends ClientBackend {
       status.open = true
       return pipe
     }
-    void reportBlockedServers({ status: [status] }, warn, this.over.signal)
+    void reportBlockedServers(
+      { status: [status] },
+      (message) => notice({ code: 'LinkFailed', message }),
+      this.over.signal,
+    )
     this.lateNotice = {
       code: 'LinkFailed',
       message: `No session yet: ${this.#server} cannot be reached or does not answer.`,

@@ -1,12 +1,16 @@
+import { VERSION } from '../../base/build.ts'
 import { randomReplica } from '../../base/random-replica.ts'
+import { withoutRepeats } from '../../base/without-repeats.ts'
 import type { Connector } from '../../client/frame-pipe.ts'
+import type { ClientOptions } from '../../client/options.ts'
+import { newerServer, OLDER_SERVER } from '../../client/other-version.ts'
 import { onPageEvent } from '../../lifecycle/page-events.ts'
 import { relayed } from '../../mesh/relay.ts'
 import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connection.ts'
 import { ThinClientConnector, UnreachableError } from '../../mesh/thin-client-connector.ts'
 import type { Inspection } from '../api.ts'
 import type { AwakeClock } from '../awake-clock.ts'
-import type { Backend, RelayPort } from '../backend.ts'
+import type { Backend, RelayPort, TabListener } from '../backend.ts'
 import type { ClientSignaling } from '../joining/page-signaling.ts'
 import type { CheckedOptions } from '../options.ts'
 import { ClientBackend } from './client-backend.ts'
@@ -17,6 +21,7 @@ interface ThinClientParts {
   readonly files: ThinClientFiles
   /** Reports why a member cannot be reached. */
   readonly failed: (message: string) => void
+  readonly notice: TabListener['notice']
 }
 
 /**
@@ -27,6 +32,7 @@ interface ThinClientParts {
 export class ThinClient extends ClientBackend {
   readonly lateNotice: Backend['lateNotice']
   readonly files: ThinClientFiles
+  readonly clientOptions: Partial<ClientOptions>
   readonly #name: string
   readonly #failed: ThinClientParts['failed']
   readonly #signaling: ClientSignaling
@@ -38,8 +44,10 @@ export class ThinClient extends ClientBackend {
   /** The `connectRelay` calls that wait for the next connection. */
   readonly #waiting: (() => void)[] = []
 
-  constructor(options: CheckedOptions, signaling: ClientSignaling, { clock, files, failed }: ThinClientParts) {
+  constructor(options: CheckedOptions, signaling: ClientSignaling, { clock, files, failed, notice }: ThinClientParts) {
     super(clock)
+    const onOlderServer = withoutRepeats((message) => notice({ code: 'Incompatible', message }))
+    this.clientOptions = { onOlderServer }
     this.files = files
     this.#failed = failed
     this.#name = options.ensemble
@@ -56,6 +64,10 @@ export class ThinClient extends ClientBackend {
       openConnection: options.iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection,
       after: (ms, then) => clock.after(ms, then),
       random: () => Math.random(),
+      otherVersion: (version) =>
+        version > VERSION
+          ? notice({ code: 'UpdateNeeded', message: newerServer(version) })
+          : onOlderServer(OLDER_SERVER),
       // Each new connection has two more data channels: `files` for the files of tasks, and `talk`
       // for channel messages and RPC, which `relayed` wraps in a MessagePort.
       files: (channel) => files.connected(channel),

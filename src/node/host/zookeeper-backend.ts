@@ -2,8 +2,8 @@ import { refuse } from '../../client/arguments.ts'
 import type { Connector } from '../../client/frame-pipe.ts'
 import { webSocketPipe } from '../../client/web-socket-pipe.ts'
 import type { Inspection } from '../../keeper/api.ts'
-import type { Backend } from '../../keeper/backend.ts'
-import { ClientBackend } from '../../keeper/clients/client-backend.ts'
+import type { Backend, TabListener } from '../../keeper/backend.ts'
+import { ServerBackend } from '../../keeper/clients/server-backend.ts'
 import { checkServer } from '../../keeper/options.ts'
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import { keeperClock } from '../gateway/node-platform.ts'
@@ -16,7 +16,7 @@ const CONNECT_WITHIN = 3000
 const HOUR = 3_600_000
 
 /** The backend of a keeper in Node that is a client of ZooKeeper servers or gateways. */
-export class ZooKeeperBackend extends ClientBackend {
+export class ZooKeeperBackend extends ServerBackend {
   protected override readonly why = 'this process is a client of `server`'
   readonly #name: string
   /** The option `server` without a query, which may hold a secret. */
@@ -25,8 +25,8 @@ export class ZooKeeperBackend extends ClientBackend {
   #next: number
   #lastFailure = 'no answer'
 
-  constructor(ensemble: string, server: string) {
-    super(keeperClock)
+  constructor(ensemble: string, server: string, notice: TabListener['notice']) {
+    super(keeperClock, notice)
     this.#connectors = connectorsOf(server)
     this.#name = ensemble
     this.#server = isProxy(server) ? withoutQuery(server) : server

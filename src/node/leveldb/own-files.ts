@@ -40,10 +40,10 @@ async function manifestNumber(folder: string): Promise<string | null> {
 }
 
 /**
- * COMPAT(0.6): stores of 0.1 to 0.6 have no marker, and many have no PLACE, so their keys identify
- * them. This stays as long as their data must open. The write-ahead log has the recent keys
- * uncompressed, and the manifest has the first and the last key of each table file. Searching
- * instead of parsing also recognizes a damaged store, which a new one must not replace silently.
+ * STORED(0.6): These stores have no marker, and many have no PLACE, so their keys identify them.
+ * The write-ahead log has the recent keys uncompressed, and the manifest has the first and the last
+ * key of each table file. Searching instead of parsing also recognizes a damaged store, which a new
+ * one must not replace silently.
  */
 async function hasOwnKeys(folder: string, names: readonly string[]): Promise<boolean> {
   // A running process moves keys from the write-ahead log to the manifest, so read in that order.

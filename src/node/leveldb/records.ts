@@ -71,7 +71,7 @@ export const decodeState = (bytes: Uint8Array): StateRecord =>
       baseConfig: readOptionalEntry(reader),
       // Only a browser's log has a separate journal.
       journal: 0,
-      // A record from an older version ends here, without these fields.
+      // STORED(0.1): A record of an early build ends here, without these fields.
       ...(reader.remaining === 0
         ? { demoted: false, memory: [] }
         : { demoted: reader.bool(), memory: readMemory(reader) }),
@@ -80,7 +80,7 @@ export const decodeState = (bytes: Uint8Array): StateRecord =>
 
 /**
  * Encodes the *lineage*: which epochs each replica has led (`led`). It belongs to the state's
- * `memory`, but has its own record, because older versions cannot read a longer state record.
+ * `memory`, but is stored in a record of its own.
  */
 export function encodeLineage({ currentEpoch, memory }: StateRecord): Uint8Array {
   const leaders = memory.filter(({ led = [] }) => led.length > 0)
@@ -91,8 +91,10 @@ export function encodeLineage({ currentEpoch, memory }: StateRecord): Uint8Array
 }
 
 /**
- * Merges the stored lineage into the state. A lineage that was written in another epoch is stale,
- * and is ignored. That happens if an older version, which does not update it, has used the log.
+ * Merges the stored lineage into the state.
+ *
+ * STORED(0.2): The lineage is missing, or is stale because it was written in another epoch. These
+ * releases use a log without updating it.
  */
 export function withLineage(state: StateRecord, bytes: Uint8Array | undefined): StateRecord {
   if (bytes === undefined) return state

@@ -63,8 +63,8 @@ export async function holdsReplica({ db, directory }: LevelStore): Promise<boole
 
 /**
  * Returns true if `tag`, the hash of a secret, matches the one stored when the log was created. If
- * none is stored (older versions and standalone gateways write none), every secret is accepted. A
- * missing tag is never added later, because a mistyped secret would then lock out the correct one.
+ * none is stored, as by a standalone gateway, every secret is accepted. A missing tag is never
+ * added later, because a mistyped secret would then lock out the correct one.
  */
 export async function knowsSecret(store: LevelStore, tag: string): Promise<boolean> {
   const kept = await store.db.get(SECRET)

@@ -9,8 +9,7 @@ import { type LevelStore, reasonOf, storageFailed } from './store.ts'
  * Returns true if the directory was copied since it was last open. The file PLACE is never
  * modified, and a copy of it has a different inode number and creation time than the database has
  * recorded under the key of that name. This detects a restore from a backup, unless the whole disk
- * was restored. A directory without a record, such as one from an older version, counts as not
- * copied and gets a record now.
+ * was restored. A directory without a record counts as not copied, and gets a record now.
  */
 export async function wasCopied({ db, directory }: LevelStore): Promise<boolean> {
   const path = join(directory, PLACE)

@@ -1,3 +1,4 @@
+import { fromUtf8, toHex } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Acl, Permission, Stat } from '../../client/api.ts'
 
@@ -22,9 +23,9 @@ export const showStat = (stat: Stat): string[] => [
 export function showData(data: Uint8Array | null): string {
   if (data === null) return 'null'
   try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(data)
+    return fromUtf8(data)
   } catch {
-    return `0x${Buffer.from(data).toString('hex')}`
+    return `0x${toHex(data)}`
   }
 }
 

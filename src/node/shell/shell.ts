@@ -1,6 +1,6 @@
 import { createInterface, type Interface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { KeeperError } from '../../base/errors.ts'
+import { hasCode, KeeperError } from '../../base/errors.ts'
 import { Client } from '../../client/client.ts'
 import { nodeClock } from '../gateway/node-platform.ts'
 import { type Address, dialFailure, formatAddress } from '../net/address.ts'
@@ -57,16 +57,20 @@ export async function runShell(options: ShellOptions): Promise<number> {
       throw error
     }
   }
+  const refused = new AbortController()
   const client = Client.connect(dial, {
     clock: nodeClock,
     random: Math.random,
     sessionTimeout: options.timeout ?? 30_000,
+    onOlderServer: (message) => refused.abort(new KeeperError('Incompatible', message)),
   })
   try {
-    await client.connected({ signal: AbortSignal.timeout(FIRST_SESSION_MS) })
+    await client.connected({ signal: AbortSignal.any([refused.signal, AbortSignal.timeout(FIRST_SESSION_MS)]) })
     notice = undefined
   } catch (cause) {
     await client.close()
+    refused.signal.throwIfAborted()
+    if (hasCode(cause, 'UpdateNeeded')) throw cause
     throw new KeeperError('ConnectionLoss', `${why}${failure}`, { cause })
   }
   try {
@@ -118,9 +122,10 @@ class Shell {
     options.output.once('error', () => this.#lines.close())
     this.#context = { client, print: (line) => this.#print(line), interactive: true, notice: options.notice }
     client.onState(({ state, reason }) => {
-      if (state === 'suspended' || state === 'lost') this.#print(`WATCHER the session is ${state}: ${reason}`)
+      const isOver = state === 'lost' || hasCode(client.endError, 'UpdateNeeded')
+      if (state === 'suspended' || isOver) this.#print(`WATCHER the session is ${state}: ${reason}`)
       if (state === 'connected') this.#print('WATCHER connected')
-      if (state === 'lost') this.#lines.close()
+      if (isOver) this.#lines.close()
     })
   }
 

@@ -28,7 +28,7 @@ export function readPlace(given: Given, warn: Warn): string {
   const typed = given.value as string
   const isValid = isPostgresUrl(place) || (place !== '' && !NO_FOLDER.test(place))
   if (isValid && place === typed) return place
-  // Release 0.4 took any text for a folder's name, and the data in such a folder must still open.
+  // STORED(0.4): A folder may have any text as its name.
   if (typed !== '' && ['logs/CURRENT', 'CURRENT'].some((file) => existsSync(join(typed, file)))) {
     warn(
       `${given.name} looks mistyped, but a local folder of exactly that name has data, so that folder is used. Move the data with \`tabkeeper backup\`.`,

@@ -151,12 +151,8 @@ const connect = {
 }
 const numberingId = fc.integer({ min: 1, max: 2 ** 48 - 1 })
 const version = fc.integer({ min: 1, max: 2 ** 31 - 1 })
-/** Earlier builds do not send `since`. */
-const offer = fc.record({ version, numberingId, since: long }, { requiredKeys: ['version', 'numberingId'] })
-const grant = fc.record(
-  { version: int, continued: fc.boolean(), since: long },
-  { requiredKeys: ['version', 'continued'] },
-)
+const offer = fc.record({ version, numberingId, since: long })
+const grant = fc.record({ version: int, continued: fc.boolean(), since: long })
 export const connectRequest = fc.oneof(fc.record(connect), fc.record({ ...connect, offer }))
 const connected = {
   protocolVersion: int,

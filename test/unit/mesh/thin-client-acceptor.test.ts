@@ -23,6 +23,7 @@ async function acceptor() {
   const said: Signal[] = []
   const ends: (() => void)[] = []
   const closed: number[] = []
+  const steps: string[] = []
   const time = { now: 0 }
   let hear: (signal: Signal) => void = () => undefined
   const openConnection: OpenConnection = (_initiator, _servers, events) => {
@@ -30,7 +31,7 @@ async function acceptor() {
     const control = channel()
     channels.push(control)
     events.onchannels({ control, bulk: channel(), files: channel(), talk: channel() })
-    return { signal: () => undefined, close: () => void closed.push(n) }
+    return { signal: ({ type }) => void steps.push(type), close: () => void closed.push(n) }
   }
   const signaling = {
     join: async (_topic: string, onSignal: (signal: Signal) => void) => {
@@ -69,7 +70,7 @@ async function acceptor() {
     hear({ kind: 'signal', ensemble, from: from as ReplicaId, incarnation: 0, to: self, attempt: 1, data, ...more })
     await Promise.resolve()
   }
-  return { made, said, seek, offer, ends, closed, time, log, channels, hear: (signal: Signal) => hear(signal) }
+  return { made, said, seek, offer, ends, closed, steps, time, log, channels, hear: (signal: Signal) => hear(signal) }
 }
 
 test('the number of clients is limited, and a freed slot goes to another client', async () => {
@@ -120,4 +121,12 @@ test('signals of members and those for another ensemble are ignored, and all sig
   made.roleChanged(null)
   await offer(7)
   expect([seek(7), ends.length]).toEqual(['', 0])
+})
+
+test('a member without a signaling server ignores the offer of a relayed connection', async () => {
+  const { offer, hear, steps } = await acceptor()
+  await offer(7)
+  const data = { type: 'socket', sdp: '' } as const
+  hear({ kind: 'signal', ensemble, from: 7 as ReplicaId, incarnation: 0, to: self, attempt: 1, data })
+  expect(steps).toEqual(['offer'])
 })

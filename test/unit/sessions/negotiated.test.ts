@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import { ERROR_CODES } from '../../../src/base/errors.ts'
 import { NO_SESSION } from '../../../src/base/ids.ts'
 import { PERMISSIONS, XIDS } from '../../../src/jute/opcodes.ts'
@@ -33,13 +34,14 @@ describe('a connection on which a client offers to number its requests', () => {
   it('learns whether the numbering continues; a client that offers nothing is answered as by ZooKeeper', () => {
     const pair = new Pair()
     const { sessionId, passwd, grant } = numbered(pair)
-    expect(grant).toEqual({ version: 6, continued: false })
-    pair.connect(1, 2, sessionId, passwd, 0, NUMBERING)
+    const since = pair.servers[0].applied
+    expect(grant).toEqual({ version: VERSION, continued: false, since })
+    pair.connect(1, 2, sessionId, passwd, 0, NUMBERING, since)
     pair.commit()
-    expect(pair.connected(2).grant).toEqual({ version: 6, continued: true })
-    pair.connect(0, 3, sessionId, passwd, 0, NUMBERING + 1)
+    expect(pair.connected(2).grant).toEqual({ version: VERSION, continued: true, since })
+    pair.connect(0, 3, sessionId, passwd, 0, NUMBERING + 1, since)
     pair.commit()
-    expect(pair.connected(3).grant).toEqual({ version: 6, continued: false })
+    expect(pair.connected(3).grant).toEqual({ version: VERSION, continued: false, since: pair.servers[0].applied })
     pair.connect(0, 4, sessionId, passwd)
     pair.commit()
     expect(pair.connected(4)).not.toHaveProperty('grant')
@@ -47,24 +49,31 @@ describe('a connection on which a client offers to number its requests', () => {
     expect(pair.seen(4).map(({ err }) => err)).toEqual(Array(2).fill(ERROR_CODES.Unimplemented))
   })
 
-  it('is refused before it gets a session if it has an older release, which is reported once', () => {
-    const pair = new Pair()
-    for (const id of [1, 2]) {
-      pair.carryOut(pair.servers[0].connectionOpened(id, { from: 'peer', address: '' }))
-      const connect = {
-        protocolVersion: 0,
-        lastZxidSeen: 0,
-        timeOut: 4000,
-        passwd: new Uint8Array(16),
-        readOnly: false,
+  it.each([
+    ['an older', VERSION - 1, 1],
+    ['a newer', VERSION + 1, 0],
+  ])(
+    'is refused before it gets a session if it has %s version, and learns that of the server',
+    (_, version, reports) => {
+      const pair = new Pair()
+      for (const id of [1, 2]) {
+        pair.carryOut(pair.servers[0].connectionOpened(id, { from: 'peer', address: '' }))
+        const connect = {
+          protocolVersion: 0,
+          lastZxidSeen: 0,
+          timeOut: 4000,
+          passwd: new Uint8Array(16),
+          readOnly: false,
+        }
+        const offer = { version, numberingId: NUMBERING, since: 0 }
+        pair.frame(0, id, encodeConnectRequest({ ...connect, sessionId: NO_SESSION, offer }))
+        pair.commit()
+        expect(pair.closed.get(id)).toBe('a client of another version')
+        expect(pair.seen(id)).toMatchObject([{ xid: VERSION, err: ERROR_CODES.Unimplemented }])
       }
-      const offer = { version: 2, numberingId: NUMBERING, since: 0 }
-      pair.frame(0, id, encodeConnectRequest({ ...connect, sessionId: NO_SESSION, offer }))
-      pair.commit()
-      expect([pair.closed.get(id), pair.frames.get(id)]).toEqual(['a client of an older release', undefined])
-    }
-    expect([pair.olderClients, pair.servers[0].status().sessions]).toEqual([1, []])
-  })
+      expect([pair.olderClients, pair.servers[0].status().sessions]).toEqual([reports, []])
+    },
+  )
 
   it('gets from another replica the replies that the first one would have sent, and no request is executed twice', () => {
     const pair = new Pair()

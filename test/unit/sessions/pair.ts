@@ -1,6 +1,6 @@
+import { VERSION } from '../../../src/base/build.ts'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { makeZxid, nextZxid, type Zxid } from '../../../src/base/zxid.ts'
-import { ADDITIONS_VERSION } from '../../../src/jute/headers.ts'
 import { XIDS } from '../../../src/jute/opcodes.ts'
 import { PacketBatch, splitPackets } from '../../../src/jute/packets.ts'
 import {
@@ -89,11 +89,12 @@ export class Pair {
     passwd: Uint8Array = new Uint8Array(16),
     lastZxidSeen = 0,
     numberingId = 0,
+    since = 0,
   ): void {
     this.carryOut(this.servers[which].connectionOpened(id, { from: 'peer', address: '' }))
     const session = sessionId as SessionId
     const connect = { protocolVersion: 0, lastZxidSeen, timeOut: 4000, sessionId: session, passwd, readOnly: false }
-    const offer = numberingId === 0 ? {} : { offer: { version: ADDITIONS_VERSION, numberingId } }
+    const offer = numberingId === 0 ? {} : { offer: { version: VERSION, numberingId, since } }
     this.frame(which, id, encodeConnectRequest({ ...connect, ...offer }))
   }
 
