@@ -2,7 +2,7 @@ import type { InvitationOptions, KeeperOpenOptions } from '../../src/index.ts'
 import { Gateway } from '../../src/node/index.ts'
 import { HOSTS, type ServerHost } from '../integration/servers/hosts.ts'
 import { expect, type Page } from './fixtures.ts'
-import { loadRelease, open } from './in-page.ts'
+import { open } from './in-page.ts'
 import { test as base, HERE } from './servers.ts'
 
 const [OLD, NEW, THIRD] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte)) as [Uint8Array, Uint8Array, Uint8Array]
@@ -50,27 +50,19 @@ const isTold = (page: Page, remedy = 'new secret or a new link') =>
     .toMatch(new RegExp(`^closed.*SecretChanged: .*${remedy}`))
 
 for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
-  test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, {
+  test(`a tab that keeps writing is removed on ${store}, and no acknowledged write is lost`, {
     tag: store === 'leveldb' ? [] : ['@slow'],
   }, async ({ browsers, host }) => {
     const server = await host(store)
     const signaling = [server.url]
     const [owner, thief, stranger, friend] = (await browsers(4)) as [Page, Page, Page, Page]
     const link = await create(owner, { signaling })
-    // Release 0.3 sends no route, which a Worker needs. A thief can add it.
-    const route = await owner.evaluate(
-      async (path) => (await import(path)).routeOf('notes'),
-      '/src/member/signaling-setup.ts',
-    )
     const blocks: number[] = []
     for (const page of [thief, stranger])
       page.on('websocket', (socket) =>
         socket.on('framereceived', ({ payload }) => typeof payload === 'string' || blocks.push(payload.length)),
       )
-    await open(await loadRelease(thief, '0.3'), 'notes', {
-      signaling: [`${server.url}?route=${route}`],
-      secret: OLD,
-    })
+    await open(thief, 'notes', { signaling, secret: OLD })
     await thief.evaluate(() => {
       window.acked = []
       void (async () => {
@@ -93,9 +85,7 @@ for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
     await friend.evaluate(async () => void (await window.keeper.create('/later')))
     expect(await children(friend)).toEqual(expect.arrayContaining(['after', 'later']))
     expect(await thief.evaluate(() => window.acked)).toEqual(acked)
-    const replica = await thief.evaluate(() => window.keeper.inspect())
-    expect(replica).toMatchObject({ role: 'looking', links: [] })
-    expect(replica.tree.dataBytes).toBeLessThan(300_000)
+    await isTold(thief)
     expect(blocks).toEqual([])
   })
 

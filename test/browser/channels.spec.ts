@@ -1,6 +1,6 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { loadRelease, open, settled } from './in-page.ts'
+import { open, settled } from './in-page.ts'
 import { SECRET as secret } from './secret.ts'
 
 declare global {
@@ -101,53 +101,6 @@ test('pages of several browsers, with and without a replica, send messages, make
   await expect.poll(async () => (await heard(c)).at(-1)).toBe('b has left')
 
   for (const page of [c, thin]) await page.close()
-  await server.close()
-  complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
-})
-
-test('pages of 0.3 and of this one hear each other, in order, in all browsers @slow', async ({
-  browsers,
-  complaints,
-}) => {
-  const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
-  const signaling = [`ws://${HOST}:${server.address.port}/`]
-  const [a, b, c, thin] = (await browsers(4)) as [Page, Page, Page, Page]
-  for (const page of [a, b]) await loadRelease(page, '0.3')
-  for (const page of [a, b, c]) await open(page, 'mixed', { signaling, secret })
-  await settled([a, b, c])
-  await open(thin, 'mixed', { signaling, secret, role: 'client' })
-
-  /** The first page posts 50 messages. Each of the others must receive them all, in order. */
-  const expectHeard = async (from: Page, others: readonly Page[]): Promise<void> => {
-    const texts = Array.from({ length: 50 }, (_, n) => String(n))
-    for (const page of others) await page.evaluate(() => void window.heard.splice(0))
-    for (const text of texts) await say(from, text)
-    for (const page of others) await expect.poll(() => heard(page)).toEqual(texts)
-  }
-
-  // Two pages of 0.3 switch to a direct link while they are alone in a channel,
-  // and switch back when today's page joins.
-  await enterRoom(a, 'a')
-  await enterRoom(b, 'b')
-  await expect.poll(() => names(a)).toEqual(['b'])
-  await a.waitForTimeout(1000)
-  await expectHeard(a, [b])
-  await enterRoom(c, 'c')
-  await enterRoom(thin, 'thin')
-  const pages = { a, b, c, thin }
-  for (const [name, page] of Object.entries(pages))
-    await expect.poll(() => names(page)).toEqual(Object.keys(pages).filter((one) => one !== name))
-  await expectHeard(c, [a, b, thin])
-  await expectHeard(thin, [a, b, c])
-  await expectHeard(a, [b, c, thin])
-
-  // A page of 0.3 offers today's page a direct link, and gets no answer.
-  for (const page of [b, thin]) await page.evaluate(() => (window.kept as { close(): void }).close())
-  for (const page of [a, c]) await expect.poll(async () => (await names(page)).length).toBe(1)
-  await expectHeard(a, [c])
-  await expectHeard(c, [a])
-
-  for (const page of Object.values(pages)) await page.close()
   await server.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })

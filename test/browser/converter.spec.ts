@@ -2,11 +2,12 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import sharp from 'sharp'
 import { drawPhotos } from '../fixtures/photos.ts'
+import { recordedSince } from '../fixtures/recordings.ts'
 import { checkAppearance } from './appearance.ts'
 import { test } from './applications.ts'
 import { downloadStreamed, downloadWhole, linkFrom, press } from './converter.ts'
 import { expect, type Page } from './fixtures.ts'
-import { openGroupOf07, scrambleCanvases } from './tool-devices.ts'
+import { openRecorded, scrambleCanvases } from './tool-devices.ts'
 
 /** Drops a folder as the operating system does. */
 async function drop(page: Page, folder: string): Promise<void> {
@@ -217,31 +218,8 @@ test('the photo converter names its library, reveals a link, and offers to remov
 
 test('the photo converter shows, retries, extends and clears an album of 0.7', async ({ applications, tabs }) => {
   const [page] = (await tabs(1)) as [Page]
-  const address = `${applications}/examples/convert-photos/`
   const first = await photo('a.jpg')
-  const keeper = await openGroupOf07(page, address, 'photos')
-  await keeper.evaluate(
-    async (keeper, { jpeg, webp }) => {
-      const files = ['a.jpg', 'b.jpg'].map((name) => new File([new Uint8Array(jpeg)], name))
-      const settings = { side: null, quality: 75 }
-      const queue = keeper.queue('photos')
-      const job = await queue.map('convert', files, { id: 'old-2', shared: settings })
-      for (const selection of [
-        { id: 'old-2', addedAt: 1, settings, photos: files.map(({ name, size }) => [name, size]), skipped: [] },
-        { id: 'old-0', addedAt: 2, settings, photos: [], skipped: [['notes.txt', 5]] },
-      ])
-        await keeper.create(`/album/${selection.id}`, JSON.stringify(selection), { parents: true })
-      await queue.worker({
-        convert({ name }: File) {
-          if (name === 'b.jpg') throw new Error('out of memory')
-          return new Blob([new Uint8Array(webp)], { type: 'image/webp' })
-        },
-      })
-      for await (const { open } of job.events()) if (open === 0) break
-    },
-    { jpeg: [...first.buffer], webp: [...(await sharp(first.buffer).webp().toBuffer())] },
-  )
-  await page.goto(address)
+  await openRecorded(page, `${applications}/examples/convert-photos/`, '0.7', 'album')
   await expect(page.locator('details')).toContainText(['notes.txt', 'b.jpg: out of memory'])
   await expect(page.locator('figcaption')).toContainText(['a.jpg'])
   await expect(page.locator('#savings')).toContainText('in 1 photo')
@@ -265,3 +243,13 @@ test('the photo converter shows, retries, extends and clears an album of 0.7', a
   await press(page, 'Clear')
   await expect(page.getByText('Your converted photos appear here')).toBeVisible()
 })
+
+for (const release of recordedSince('0.9'))
+  test(`the photo converter shows, downloads and extends an album of ${release}`, async ({ applications, page }) => {
+    await openRecorded(page, `${applications}/examples/convert-photos/`, release, 'album')
+    await expect(page.locator('details')).toContainText(['notes.txt'])
+    await expect(page.locator('figcaption')).toContainText(['a.jpg'])
+    await page.getByLabel('Choose photos').setInputFiles(await photo('b.jpg'))
+    await expect(page.locator('#savings')).toContainText('in 2 photos')
+    expect([...(await downloadWhole(page)).keys()]).toEqual(['a.webp', 'b.webp'])
+  })

@@ -1,9 +1,9 @@
+import { basename } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { SignalServer } from '../../src/node/index.ts'
-import { LATEST_RELEASE, RECENT_RELEASES } from '../fixtures/releases/releases.ts'
 import { removeWebRtc } from './broken-webrtc.ts'
 import { expect, type Page } from './fixtures.ts'
-import { LONG_SESSION, loadRelease, open } from './in-page.ts'
-import { releasedPage } from './released-pages.ts'
+import { LONG_SESSION, open } from './in-page.ts'
 import { HERE, test } from './servers.ts'
 
 const opening = (page: Page) =>
@@ -39,6 +39,10 @@ async function deployAgain(page: Page): Promise<string[]> {
       await new Promise((resolve) => setTimeout(resolve, 2000))
     }
   })
+  await page.context().route('**/next-deployment/*', (route, request) => {
+    const file = new URL(`../../lib/min/${basename(request.url())}`, import.meta.url)
+    return route.fulfill({ path: fileURLToPath(file) })
+  })
   const missed: string[] = []
   // Routing also turns the HTTP cache off.
   await page.context().route('**/assets/**', (route) => {
@@ -49,26 +53,23 @@ async function deployAgain(page: Page): Promise<string[]> {
 }
 
 const runFeatures = (page: Page, name: string) =>
-  page.evaluate(
-    async ([name, released]) => {
-      const { keeper } = window
-      const queue = keeper.queue(name)
-      await queue.worker({ size: (file) => (file as Blob).size })
-      // A module of handlers is the application's own script. This one comes from another build.
-      const code = `import { serveTasks } from '${origin}${released}tabkeeper.js'; serveTasks({ idle: () => 0 })`
-      await (await queue.worker(new URL(URL.createObjectURL(new Blob([code], { type: 'text/javascript' }))))).close()
-      await queue.schedule('daily', { cron: '0 9 * * *' }, { name: 'other', input: 1 })
-      await keeper.services.offer(name, { double: (n: number) => 2 * n })
-      await keeper.inspect()
-      keeper.channel(name).postMessage('hello')
-      return [
-        await keeper.locks.request(name, () => 'locked'),
-        (await keeper.leases.obtain(name, 30_000, { holder: 'leased' }))?.holder,
-        ...(await (await queue.map('size', [new Blob([new Uint8Array(300_000)])])).result()),
-      ]
-    },
-    [name, releasedPage(LATEST_RELEASE)] as const,
-  )
+  page.evaluate(async (name) => {
+    const { keeper } = window
+    const queue = keeper.queue(name)
+    await queue.worker({ size: (file) => (file as Blob).size })
+    // A module of handlers is the application's own script, which the site still has.
+    const code = `import { serveTasks } from '${origin}/next-deployment/index.js'; serveTasks({ idle: () => 0 })`
+    await (await queue.worker(new URL(URL.createObjectURL(new Blob([code], { type: 'text/javascript' }))))).close()
+    await queue.schedule('daily', { cron: '0 9 * * *' }, { name: 'other', input: 1 })
+    await keeper.services.offer(name, { double: (n: number) => 2 * n })
+    await keeper.inspect()
+    keeper.channel(name).postMessage('hello')
+    return [
+      await keeper.locks.request(name, () => 'locked'),
+      (await keeper.leases.obtain(name, 30_000, { holder: 'leased' }))?.holder,
+      ...(await (await queue.map('size', [new Blob([new Uint8Array(300_000)])])).result()),
+    ]
+  }, name)
 const USED = ['locked', 'leased', 300_000]
 
 test('idle pages use every feature after their scripts were removed from the site', async ({
@@ -105,20 +106,17 @@ test('idle pages use every feature after their scripts were removed from the sit
       await window.keeper.create('/after')
     })
     await expect.poll(() => client.evaluate(() => window.notices.join())).toContain('SecretChanged')
-    expect(missed.flat().filter((url) => !/\/(replica|exchange)-/.test(url))).toEqual([])
+    expect(missed.flat().filter((url) => !/\/replica-/.test(url))).toEqual([])
     complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('404')))
   } finally {
     await server.close()
   }
 })
 
-test('an idle tab without signaling links to tabs of other deployments', async ({ tabs }) => {
+test('an idle tab without signaling uses every feature after a deployment', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   await open(page, 'deployed', LONG_SESSION)
-  const others = await tabs(RECENT_RELEASES.length)
   const missed = await deployAgain(page)
   expect(await runFeatures(page, 'a')).toEqual(USED)
-  for (const [at, release] of RECENT_RELEASES.entries())
-    await open(await loadRelease(others[at] as Page, release), 'deployed')
   expect(missed).toEqual([])
 })

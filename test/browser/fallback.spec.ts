@@ -5,11 +5,9 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Keeper } from '../../src/index.ts'
 import { SignalServer } from '../../src/node/index.ts'
-import { mixedSince } from '../fixtures/releases/releases.ts'
 import { freePort, Program } from '../integration/servers/process.ts'
 import { FAULTS, Firewall, hideCandidates, removeWebRtc } from './broken-webrtc.ts'
 import { expect, type Page } from './fixtures.ts'
-import { loadRelease } from './in-page.ts'
 import { Relay } from './relay.ts'
 import { test as base, HERE } from './servers.ts'
 
@@ -127,14 +125,6 @@ for (const side of ['dials', 'is dialed']) {
       }
       await expectAllToWork(owner, visitor)
       await expect.poll(() => firewall.dropped > 0).toBe(firewall.passes !== 'all')
-    })
-
-  for (const [release, details] of mixedSince('0.5'))
-    test(`all roles are relayed if the side that ${side} is of ${release}`, details, async ({ browsers, servers }) => {
-      const [owner, visitor] = (await browsers(2)) as [Page, Page]
-      await (await loadRelease(side === 'dials' ? visitor : owner, release)).evaluate(hideCandidates)
-      await meet(owner, visitor, await servers.signal())
-      await expectAllToWork(owner, visitor)
     })
 }
 

@@ -1,7 +1,7 @@
 // A link opens the group that it was made for, whichever `openGroup` of the page runs first.
-import { RELEASES } from '../fixtures/releases/releases.ts'
+import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, type Page } from './fixtures.ts'
-import { releasedPage } from './released-pages.ts'
+import { linkAt, restore } from './recordings.ts'
 import { test } from './servers.ts'
 
 /** Opens a group as `window.keeper`, and returns its ensemble's name. Notices go to `told`. */
@@ -76,15 +76,13 @@ test('any name takes the link of an ensemble that the application has named, eve
 })
 
 // Release 0.4 was the first with groups.
-for (const release of RELEASES.slice(RELEASES.indexOf('0.4'))) {
-  test(`a link of ${release} opens the group of its name`, { tag: '@slow' }, async ({ browsers, servers }) => {
+for (const release of recordedSince('0.4'))
+  test(`a link of ${release} opens the group of its name`, async ({ browsers, servers }) => {
     const signaling = await servers.signal()
     const [ann, bob] = (await browsers(2)) as [Page, Page]
-    await ann.goto(new URL(releasedPage(release), ann.url()).href)
-    await ann.waitForFunction(() => window.tabkeeper !== undefined)
-    const board = await openGroup(ann, 'board', signaling)
-    await arriveBy(bob, await invite(ann))
+    const { notes } = await restore(ann, release, 'links')
+    expect(await openGroup(ann, 'board', signaling)).toBe(notes['ensemble'])
+    await arriveBy(bob, linkAt(notes['member'], signaling))
     expect(await openGroup(bob, 'diary', signaling)).toMatch(/^diary-/)
-    expect(await openGroup(bob, 'board', signaling)).toBe(board)
+    expect(await openGroup(bob, 'board', signaling)).toBe(notes['ensemble'])
   })
-}

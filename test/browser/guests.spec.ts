@@ -2,7 +2,8 @@ import type { Guest } from '../../src/index.ts'
 import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
-import { LONG_SESSION, loadRelease, open } from './in-page.ts'
+import { LONG_SESSION, open } from './in-page.ts'
+import { linkAt, restore } from './recordings.ts'
 import { test } from './servers.ts'
 
 const [serves = '', works = ''] = blocksOf('test/browser/guests.spec.ts', 'docs/reference/guests.md', 2)
@@ -101,20 +102,20 @@ test('a link expires for a connected guest and for a new one', async ({ browsers
   expect(await work(link)).toBe('NoAuth')
 })
 
-test('a link and a guest of 0.4 work, and the link is listed and revoked by its id @slow', async ({
-  browsers,
-  servers,
-}) => {
+test('a link of 0.4 admits a guest, and is listed and revoked by its id', async ({ browsers, servers }) => {
   const [member, guest] = (await browsers(2)) as [Page, Page]
-  const options = { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) }
-  const today = member.url()
-  await open(await loadRelease(member, '0.4'), 'pool', options)
-  const link = await invite(member)
-  await member.goto(today)
-  await member.waitForFunction(() => window.tabkeeper)
-  await open(member, 'pool', options)
+  const signaling = await servers.signal()
+  const { notes } = await restore(member, '0.4', 'links')
+  const link = linkAt(notes['guest'], signaling)
+  await member.evaluate(async (url) => {
+    window.keeper = await window.tabkeeper.Keeper.openGroup({
+      name: 'board',
+      signaling: [url],
+      onInvitation: () => false,
+    })
+  }, signaling)
   await serve(member)
-  await (await loadRelease(guest, '0.4')).evaluate(async (text) => {
+  await guest.evaluate(async (text) => {
     window.kept = await window.tabkeeper.workFor(text, { scale: (n) => 3 * Number(n) })
   }, link)
   const seen = await member.evaluate(async () => {

@@ -1,7 +1,5 @@
 import type { Keeper, KeeperOpenOptions } from '../../src/index.ts'
-import type { Release } from '../fixtures/releases/releases.ts'
 import { expect, type Page } from './fixtures.ts'
-import { releasedPage } from './released-pages.ts'
 
 declare global {
   interface Window {
@@ -87,11 +85,4 @@ export async function whenGone(page: Page, path: string): Promise<() => Promise<
     })
   }, path)
   return () => page.evaluate(() => window.gone)
-}
-
-/** Navigates a tab to a page whose `window.tabkeeper` is a released build. */
-export async function loadRelease(page: Page, release: Release): Promise<Page> {
-  await page.goto(releasedPage(release))
-  await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
-  return page
 }

@@ -1,8 +1,7 @@
 import { mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, type Page, test } from './fixtures.ts'
-import { inspect, open } from './in-page.ts'
-import { releasedPage } from './released-pages.ts'
+import { open } from './in-page.ts'
 
 test('a job takes a chosen folder with its paths, and only its unreadable files fail', async ({ tabs }, testInfo) => {
   const folder = testInfo.outputPath('album')
@@ -93,30 +92,4 @@ test('new inputs and results are not read back from disk, but are there after a 
   }, ids)
   expect(stored.map((text, n) => text === `name${texts[n]}`)).toEqual(texts.map(() => true))
   expect(await reads()).toBeGreaterThanOrEqual(count)
-})
-
-test('no pack is written while a tab of 0.4 is open, even if it has no worker @slow', async ({ tabs, openPage }) => {
-  const [today] = (await tabs(1)) as [Page]
-  await open(today, 'mixed')
-  await today.evaluate(async () => void (await window.keeper.queue('q').worker({ same: (file: Blob) => file })))
-  const run = (name: string): Promise<void> =>
-    today.evaluate(async (id) => {
-      const files = Array.from({ length: 40 }, (_, n) => new Blob([String(n)]))
-      await (await window.keeper.queue('q').map('same', files, { id })).result()
-    }, name)
-  await run('before')
-  const old = await openPage(releasedPage('0.4'))
-  await old.waitForFunction(() => 'tabkeeper' in window)
-  await open(old, 'mixed')
-  expect((await inspect(today)).links).toHaveLength(1)
-  await run('beside')
-  const read = (name: string): Promise<unknown> =>
-    old.evaluate(async (id) => {
-      const job = await window.keeper.queue('q').job<Blob>(id)
-      return job?.result().then(
-        (files) => files[39]?.text(),
-        ({ code }) => code,
-      )
-    }, name)
-  expect([await read('before'), await read('beside')]).toEqual(['MarshallingError', '39'])
 })

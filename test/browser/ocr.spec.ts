@@ -13,6 +13,7 @@ import {
   showText,
 } from 'pdf-lib'
 import sharp from 'sharp'
+import { recordedSince } from '../fixtures/recordings.ts'
 import {
   addScannedPage,
   drawPages,
@@ -20,10 +21,8 @@ import {
   pixelsOf,
   placesOf,
   plainTexts,
-  poppler,
   printed,
   protectedCopy,
-  recognize,
   scanOf,
   typedPdf,
   withoutObjectOf,
@@ -32,7 +31,7 @@ import { checkAppearance } from './appearance.ts'
 import { test } from './applications.ts'
 import { linkFrom, press } from './converter.ts'
 import { expect, type Page } from './fixtures.ts'
-import { openGroupOf07, scrambleCanvases } from './tool-devices.ts'
+import { openRecorded, scrambleCanvases } from './tool-devices.ts'
 
 const MODEL = /\/assets\/eng\.traineddata/
 
@@ -274,36 +273,21 @@ test('the OCR tool reads its sample, but not while the browser scrambles canvase
 
 test('the OCR tool shows, finishes and deletes a document of 0.7', async ({ ocrTool, tabs }) => {
   const [page] = (await tabs(1)) as [Page]
-  const typed = await typedPdf('Größe, señal, smørbrød')
-  const original = await PDFDocument.load(typed)
-  addScannedPage(original, await printed('The office opens at seven', [240, 120]))
-  const jpeg = poppler('pdftoppm', typed, '-jpeg', '-r', '300')
-  const [{ text = '', layer = [] } = {}] = await recognize([jpeg])
   await prepare(page)
-  const keeper = await openGroupOf07(page, ocrTool, 'ocr')
-  await keeper.evaluate(
-    async (keeper, { bytes, jpeg, text, layer }) => {
-      const file = (content: number[], type: string) => new File([new Uint8Array(content)], 'old.pdf', { type })
-      const queue = keeper.queue('ocr')
-      const job = await queue.map('read', [1, 2], { id: 'old', batches: false, shared: { pdf: file(bytes, '') } })
-      const scan = { id: 'old', name: 'old.pdf', addedAt: Date.now(), pages: 2, photos: [] }
-      await keeper.create('/documents/old', JSON.stringify(scan), { parents: true })
-      const first = { text, layer: file(layer, ''), jpeg: file(jpeg, 'image/jpeg'), width: 300, height: 80 }
-      await queue.worker({ read: (number) => (number === 1 ? first : new Promise(() => {})) }, { slots: 2 })
-      await job.added
-      await job.results().next()
-    },
-    { bytes: [...(await original.save())], jpeg: [...jpeg], text, layer },
-  )
-  await page.goto(ocrTool)
+  await openRecorded(page, ocrTool, '0.7', 'document')
   await expect(page.getByRole('heading', { name: 'old.pdf' })).toBeVisible()
   expect(await searchableWords(page)).toEqual(['Größe, señal, smørbrød', 'The office opens at seven'])
-  // An open tab of 0.7 needs the whole picture.
-  await expect(page.locator('.pages img').last()).toHaveJSProperty('naturalWidth', 1000)
   page.once('dialog', (dialog) => void dialog.accept())
   await press(page, 'Delete')
   await expect(page.getByRole('article')).toHaveCount(0)
 })
+
+for (const release of recordedSince('0.9'))
+  test(`the OCR tool shows and downloads a document of ${release}`, async ({ ocrTool, page }) => {
+    await openRecorded(page, ocrTool, release, 'document')
+    await expect(page.getByRole('heading', { name: 'old.pdf' })).toBeVisible()
+    expect(await searchableWords(page)).toEqual(['The office opens at seven'])
+  })
 
 test('the OCR tool reports a model that does not load, and a volunteer reads instead @slow', async ({
   ocrTool,

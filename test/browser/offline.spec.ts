@@ -1,5 +1,4 @@
 import { blocksOf } from '../fixtures/documents.ts'
-import { exampleOf } from '../fixtures/releases/examples.ts'
 import { run } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { AWAKE, type Puppet, Puppets } from './puppets.ts'
@@ -153,8 +152,7 @@ test('the recipe forwards offline writes in order, and once although the page en
   await server.kill()
   await reload(phone)
   await openGroup(phone)
-  // The page has the recipe of 0.6 until its reload.
-  const neverCompletes = exampleOf('0.6 offline.md 2').replace('TWO_WEEKS } })', '$&\nawait new Promise(() => {})')
+  const neverCompletes = FORWARD.replace('TWO_WEEKS } })', '$&\nawait new Promise(() => {})')
   await run(phone, `${neverCompletes}\nawait outbox.add('save', new Blob(['a file']), options)`)
   await server.start()
   await expect

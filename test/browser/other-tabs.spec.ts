@@ -2,12 +2,10 @@
 import type { Dialog } from 'puppeteer-core'
 import type { Hold } from '../../src/index.ts'
 import { bootstrapLock } from '../../src/storage/names.ts'
-import { RECENT_RELEASES } from '../fixtures/releases/releases.ts'
 import { findChromium, findWholeChromium } from './chromium.ts'
 import { expect, test } from './fixtures.ts'
 import { LONG_SESSION } from './in-page.ts'
 import { inspectPuppet, NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
-import { releasedPage } from './released-pages.ts'
 
 declare global {
   interface Window {
@@ -177,20 +175,18 @@ test('a frozen page that keeps its worker beside another tab aborts its default 
   expect(await resume(tab)).toEqual({ live: ['suspended', 'lost'], write: 'done' })
 })
 
-for (const release of ['this release', ...RECENT_RELEASES] as const) {
-  test(`a tab of ${release} opens beside a frozen one, whose default holds abort before it resumes`, async () => {
-    const frozen = await open()
-    await hold(frozen)
-    await count(frozen)
-    await frozen.freeze()
-    const fresh = await puppets.open()
-    await visit(fresh, release === 'this release' ? '/test/browser/pages/blank.html' : releasedPage(release))
-    expect(await count(fresh)).toBe(2)
-    await fresh.page.close()
-    expect(await resume(frozen)).toEqual({ live: ['lost'], write: 'done' })
-    expect(await count(frozen)).toBe(3)
-  })
-}
+test('a tab opens beside a frozen one, whose default holds abort before it resumes', async () => {
+  const frozen = await open()
+  await hold(frozen)
+  await count(frozen)
+  await frozen.freeze()
+  const fresh = await puppets.open()
+  await visit(fresh, '/test/browser/pages/blank.html')
+  expect(await count(fresh)).toBe(2)
+  await fresh.page.close()
+  expect(await resume(frozen)).toEqual({ live: ['lost'], write: 'done' })
+  expect(await count(frozen)).toBe(3)
+})
 
 test('default holds abort before a `resume` listener that captures the event', async () => {
   await open()

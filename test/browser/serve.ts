@@ -5,22 +5,7 @@ import { extname, join } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
 import { createServer, type ViteDevServer } from 'vite'
 import { IS_PREBUILT } from '../fixtures/prebuilt.ts'
-import { builtFileAsync } from '../fixtures/releases/built.ts'
-import type { Release } from '../fixtures/releases/releases.ts'
 import { buildBlankPage, buildGroup, GROUPS, type Site, type Sources, THIS_CHECKOUT } from './site.ts'
-
-/**
- * Released builds are served as they are. Vite would add its client, which connects to a fixed port
- * and complains if another run of tests had that port and has ended.
- */
-const RELEASED = /^\/releases\/(\d[\w.-]*)\/(page\/(?:[\w-]+\.js)?)$/
-/** The page in the folder of each released build. */
-const RELEASED_PAGE = `<!doctype html>
-<meta charset="utf-8" />
-<link rel="icon" href="data:," />
-<title>Tabkeeper test page of a release</title>
-<script type="module">window.tabkeeper = await import('./tabkeeper.js')</script>
-`
 
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
@@ -78,11 +63,7 @@ export async function serve(sources?: Sources): Promise<Serving> {
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')
     const path = pathname === '/' ? '/index.html' : pathname
-    const [, release, name] = RELEASED.exec(path) ?? []
-    const released = name === undefined ? null : await builtFileAsync(release as Release, name)
-    if (released !== null && path.endsWith('/'))
-      return void response.writeHead(200, { 'content-type': 'text/html' }).end(RELEASED_PAGE)
-    const body = await (released === null ? builtFile(path) : readFile(released))
+    const body = await builtFile(path)
     if (body === undefined) {
       vite ??= serveSources(sources?.top ?? THIS_CHECKOUT)
       return (await vite).middlewares(request, response)

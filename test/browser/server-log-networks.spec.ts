@@ -14,7 +14,7 @@ const optionsOf = ({ url }: Relay) => ({ signaling: [url], secret: SECRET })
 /** Starts a server, and returns two relays to it. */
 async function startServer(servers: Servers): Promise<readonly [Relay, Relay]> {
   const args = ['signal', '--listen', '127.0.0.1:0', '--keep', servers.folder, '--first-start']
-  const port = Number(await servers.command('today', args).waitFor(/ws:\S+:(\d+)/))
+  const port = Number(await servers.command(args).waitFor(/ws:\S+:(\d+)/))
   const both = [await Relay.to(port), await Relay.to(port)] as const
   relays.push(...both)
   return both

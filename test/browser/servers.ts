@@ -2,11 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { cliOf } from '../fixtures/releases/built.ts'
-import type { Release } from '../fixtures/releases/releases.ts'
 import { Command } from '../unit/node/command.ts'
 import { test as base } from './fixtures.ts'
-import { skipWithoutHistory } from './released-pages.ts'
 
 export const HERE = { host: '127.0.0.1', port: 0 }
 
@@ -16,8 +13,8 @@ export interface Servers {
   readonly folder: string
   /** Starts a signaling server that stores nothing, and returns its address. */
   signal(): Promise<string>
-  /** Runs the command `tabkeeper` of a release, or of today's sources. */
-  command(release: Release | 'today', args: readonly string[], env?: Record<string, string>): Command
+  /** Runs the command `tabkeeper`. */
+  command(args: readonly string[], env?: Record<string, string>): Command
 }
 
 export const test = base.extend<{ readonly servers: Servers }>({
@@ -34,9 +31,8 @@ export const test = base.extend<{ readonly servers: Servers }>({
           signals.push(server)
           return `ws://127.0.0.1:${server.address.port}/`
         },
-        command(release, args, env = {}) {
-          if (release !== 'today') skipWithoutHistory()
-          const command = new Command(args, release === 'today' ? { env } : { env, cli: cliOf(release) })
+        command(args, env = {}) {
+          const command = new Command(args, { env })
           commands.push(command)
           return command
         },

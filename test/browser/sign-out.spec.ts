@@ -1,11 +1,12 @@
 // `Keeper.forget` has one commit point: whatever interrupts it, the next visitor gets either all of
 // the user's data, while the call has not resolved, or an empty application.
 import type { Dialog } from 'puppeteer-core'
-import { mixedSince, RELEASES } from '../fixtures/releases/releases.ts'
+import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, test } from './fixtures.ts'
 import { AWAKE, type Puppet, Puppets } from './puppets.ts'
-import { releasedPage } from './released-pages.ts'
+import { restore } from './recordings.ts'
 import { LogServer } from './server-vote.ts'
+import { save, signOut, type User, visit } from './sign-out-steps.ts'
 
 let puppets: Puppets
 test.beforeEach(async ({ server }) => {
@@ -13,30 +14,6 @@ test.beforeEach(async ({ server }) => {
   await puppets.start()
 })
 test.afterEach(() => puppets.end())
-
-/** What identifies a user's data. */
-interface User {
-  readonly name: string
-  readonly id: string
-}
-
-/** Opens the application, as the group's member. */
-const visit = ({ page }: Puppet, signaling?: string): Promise<User> =>
-  page.evaluate(async (url) => {
-    window.told = []
-    window.keeper = await window.tabkeeper.Keeper.openGroup({
-      name: 'notes',
-      onInvitation: () => true,
-      onNotice: ({ code }) => window.told.push(code),
-      ...(url === undefined ? {} : { signaling: [url] }),
-    })
-    return { name: window.keeper.ensemble, id: (await window.keeper.inspect()).ensembleId as string }
-  }, signaling)
-
-const save = ({ page }: Puppet, id = 'note'): Promise<void> =>
-  page.evaluate(async (key) => {
-    await window.keeper.queue('notes').add('save', new Blob([`the ${key}`]), { id: key })
-  }, id)
 
 /** Resolves with the content of the saved file, or with the code of the error. */
 const saved = ({ page }: Puppet, id = 'note'): Promise<string> =>
@@ -71,35 +48,6 @@ const stored = ({ page }: Puppet, pattern: string): Promise<string[]> =>
 
 const untilDeleted = (tab: Puppet, pattern: string) =>
   expect.poll(() => stored(tab, `${pattern}|forgotten`)).toEqual([])
-
-/**
- * Signs out, and resolves with the warnings. A *step* is a call that changes the browser's storage.
- * Before the step with the number `stopAt`, or the first that it matches, a dialog stops the page.
- */
-const signOut = ({ page }: Puppet, stopAt: number | string = -1): Promise<string[]> =>
-  page.evaluate(async (at) => {
-    let count = 0
-    let isOver = false
-    const watch = (prototype: object, method: string): void => {
-      const original = Reflect.get(prototype, method)
-      Reflect.set(prototype, method, function (this: unknown, ...args: unknown[]) {
-        const step = `${method} ${args[0]}`
-        if (!isOver && (typeof at === 'number' ? count++ === at : new RegExp(at).test(step))) {
-          isOver = true
-          alert(step)
-        }
-        return original.apply(this, args)
-      })
-    }
-    for (const method of ['open', 'deleteDatabase']) watch(IDBFactory.prototype, method)
-    for (const method of ['setItem', 'removeItem']) watch(Storage.prototype, method)
-    watch(FileSystemDirectoryHandle.prototype, 'removeEntry')
-    const warnings: string[] = []
-    console.warn = (text) => warnings.push(text)
-    await window.tabkeeper.Keeper.forget({ ensemble: window.keeper.ensemble, force: true })
-    isOver = true
-    return warnings
-  }, stopAt)
 
 async function reload({ page }: Puppet): Promise<void> {
   await page.reload()
@@ -192,21 +140,10 @@ test('a page crashes at each stage of signing out', () => disturb(['crash'], STA
 test('a page crashes after the commit point, beside a frozen tab', () =>
   disturb(['freeze', 'crash'], ['removeItem tabkeeper:groups']))
 
-for (const release of RELEASES.slice(RELEASES.indexOf('0.7')))
+for (const release of recordedSince('0.7'))
   test(`a sign-out that ${release} has committed before a crash is completed by the current build`, async () => {
-    const old = await puppets.open()
-    await old.page.goto(puppets.origin + releasedPage(release))
-    await old.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
-    const user = await visit(old)
-    await save(old)
-    old.page.once('dialog', () => process.kill(old.pid, 'SIGKILL'))
-    const crashed = new Promise((resolve) => old.page.once('error', resolve))
-    // The call never returns, because its page crashes.
-    signOut(old, 'removeItem tabkeeper:groups').catch(() => undefined)
-    await crashed
-    await old.page.close()
-
     const tab = await puppets.open()
+    const user = (await restore(tab.page, release, 'sign-out')).notes['user'] as User
     expect(await stored(tab, user.id)).not.toEqual([])
     await expectEmpty(tab, user, await visit(tab))
     await untilDeleted(tab, user.id)
@@ -219,48 +156,42 @@ for (const faults of [['crash'], ['freeze'], ['freeze', 'crash']] as const) {
   })
 }
 
-for (const [release, details] of [['this release', {}], ...mixedSince('0.5')] as const) {
-  test(`beside a frozen tab of ${release}, the user signs out, and returns by an invitation`, details, async () => {
-    const server = new LogServer()
-    await server.start('--first-start')
-    try {
-      const frozen = await puppets.open()
-      const tab = await puppets.open()
-      if (release !== 'this release') {
-        await frozen.page.goto(puppets.origin + releasedPage(release))
-        await frozen.page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
-      }
-      const user = await visit(tab, server.url)
-      const link = await tab.page.evaluate(() => window.keeper.invitation({ page: location.href }))
-      const hasVote = () =>
-        tab.page.evaluate(() => window.keeper.inspect().then((now) => now.joint || now.voters.includes(now.replica)))
-      await expect.poll(hasVote).toBe(false)
-      await save(tab)
-      await visit(frozen, server.url)
-      const replica = await frozen.page.evaluate(async () => (await window.keeper.inspect()).replica)
-      await frozen.freezeSilently()
+test('beside a frozen tab, the user signs out, and returns by an invitation', async () => {
+  const server = new LogServer()
+  await server.start('--first-start')
+  try {
+    const frozen = await puppets.open()
+    const tab = await puppets.open()
+    const user = await visit(tab, server.url)
+    const link = await tab.page.evaluate(() => window.keeper.invitation({ page: location.href }))
+    const hasVote = () =>
+      tab.page.evaluate(() => window.keeper.inspect().then((now) => now.joint || now.voters.includes(now.replica)))
+    await expect.poll(hasVote).toBe(false)
+    await save(tab)
+    await visit(frozen, server.url)
+    const replica = await frozen.page.evaluate(async () => (await window.keeper.inspect()).replica)
+    await frozen.freezeSilently()
 
-      expect(await signOut(tab)).toEqual([expect.stringContaining('still on the disk')])
-      expect(await stored(tab, `tabkeeper-files/${user.id}|tabkeeper:groups`)).toEqual([])
-      await reload(tab)
-      await expectEmpty(tab, user, await visit(tab, server.url))
+    expect(await signOut(tab)).toEqual([expect.stringContaining('still on the disk')])
+    expect(await stored(tab, `tabkeeper-files/${user.id}|tabkeeper:groups`)).toEqual([])
+    await reload(tab)
+    await expectEmpty(tab, user, await visit(tab, server.url))
 
-      await reload(tab)
-      await tab.page.evaluate((url) => history.replaceState(null, '', url), link)
-      expect(await visit(tab, server.url)).toEqual(user)
-      await save(tab, 'new')
-      await frozen.thaw()
-      await untilDeleted(tab, `\\b${replica}\\b`)
-      await frozen.page.waitForFunction(() => window.keeper.state === 'closed', { polling: 50 })
-      if (release === 'this release') expect(await frozen.page.evaluate(() => window.told)).toContain('Removed')
-      await reload(tab)
-      expect(await visit(tab, server.url)).toEqual(user)
-      expect(await saved(tab, 'new')).toBe('the new')
-    } finally {
-      await server.end()
-    }
-  })
-}
+    await reload(tab)
+    await tab.page.evaluate((url) => history.replaceState(null, '', url), link)
+    expect(await visit(tab, server.url)).toEqual(user)
+    await save(tab, 'new')
+    await frozen.thaw()
+    await untilDeleted(tab, `\\b${replica}\\b`)
+    await frozen.page.waitForFunction(() => window.keeper.state === 'closed', { polling: 50 })
+    expect(await frozen.page.evaluate(() => window.told)).toContain('Removed')
+    await reload(tab)
+    expect(await visit(tab, server.url)).toEqual(user)
+    expect(await saved(tab, 'new')).toBe('the new')
+  } finally {
+    await server.end()
+  }
+})
 
 test('a tab that was opening the group during the sign-out does not keep it', async () => {
   const [tab, late] = [await puppets.open(), await puppets.open()]

@@ -1,9 +1,7 @@
 // A phone stops the process of a hidden tab without an event. Other tabs end its session when that
 // times out, but not if the tab is alone, is only blocked, or has slept together with them.
-import { mixedSince, type Release } from '../fixtures/releases/releases.ts'
 import { expect, test } from './fixtures.ts'
 import { NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
-import { releasedPage } from './released-pages.ts'
 
 declare global {
   interface Window {
@@ -57,11 +55,7 @@ async function enter(tab: Puppet): Promise<Puppet> {
   return tab
 }
 
-async function openOnPhone(build: Release | 'today' = 'today'): Promise<Puppet> {
-  const tab = await puppets.open()
-  if (build !== 'today') await tab.page.goto(puppets.origin + releasedPage(build))
-  return enter(tab)
-}
+const openOnPhone = async (): Promise<Puppet> => enter(await puppets.open())
 
 const lockOf = ({ page }: Puppet): Promise<string> =>
   page.evaluate(() => (window.heldSignal ? (window.heldSignal.aborted ? 'aborted' : 'held') : 'waiting'))
@@ -70,8 +64,8 @@ const lockOf = ({ page }: Puppet): Promise<string> =>
 const sessionOf = ({ page }: Puppet): Promise<string> =>
   page.evaluate(() => window.keeper.sync().then(() => String(window.keeper.sessionId), String))
 
-async function hiddenHolder(build: Release | 'today' = 'today'): Promise<Puppet> {
-  const holder = await openOnPhone(build)
+async function hiddenHolder(): Promise<Puppet> {
+  const holder = await openOnPhone()
   await expect.poll(() => lockOf(holder)).toBe('held')
   await become(holder, 'hidden')
   return holder
@@ -140,22 +134,17 @@ test('a sleep of the whole device costs no session', async () => {
   expect(await Promise.all(tabs.map(sessionOf))).toEqual(sessions)
 })
 
-for (const [release, details] of mixedSince('0.8'))
-  for (const [first, second] of [
-    [release, 'today'],
-    ['today', release],
-  ] as const)
-    test(`a hidden tab of ${first} keeps its lock from one of ${second} until it is stopped`, details, async () => {
-      const holder = await hiddenHolder(first)
-      const other = await openOnPhone(second)
-      const session = await sessionOf(holder)
-      await pause(LONG_MS - 3000)
-      expect([await sessionOf(holder), await lockOf(holder)]).toEqual([session, 'held'])
-      await stop(holder)
-      expect(await lockOf(other)).toBe('waiting')
-      await expect.poll(() => lockOf(other)).toBe('held')
-      await wakeAndShow(holder)
-      if (first === 'today') expect(await holder.page.evaluate(() => window.wasAbortedOnShow)).toBe(true)
-      await expect.poll(() => lockOf(holder)).toBe('aborted')
-      await expect.poll(() => sessionOf(holder)).toMatch(new RegExp(`^(?!${session}$)-?\\d+$`))
-    })
+test('a hidden tab keeps its lock until it is stopped', async () => {
+  const holder = await hiddenHolder()
+  const other = await openOnPhone()
+  const session = await sessionOf(holder)
+  await pause(LONG_MS - 3000)
+  expect([await sessionOf(holder), await lockOf(holder)]).toEqual([session, 'held'])
+  await stop(holder)
+  expect(await lockOf(other)).toBe('waiting')
+  await expect.poll(() => lockOf(other)).toBe('held')
+  await wakeAndShow(holder)
+  expect(await holder.page.evaluate(() => window.wasAbortedOnShow)).toBe(true)
+  await expect.poll(() => lockOf(holder)).toBe('aborted')
+  await expect.poll(() => sessionOf(holder)).toMatch(new RegExp(`^(?!${session}$)-?\\d+$`))
+})

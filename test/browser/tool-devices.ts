@@ -1,8 +1,6 @@
 // Unusual devices for the tests of the photo converter and the OCR tool.
-import type { JSHandle } from '@playwright/test'
-import type { Keeper } from '../../src/index.ts'
 import type { Page } from './fixtures.ts'
-import { releasedPage } from './released-pages.ts'
+import { clockOf, restore } from './recordings.ts'
 
 const STRIPES = 'new ImageData(new Uint8ClampedArray(4 * width * height).map((_, at) => (at % 32) * 8), width)'
 const SCRAMBLERS = {
@@ -24,21 +22,15 @@ export async function scrambleCanvases(page: Page, output: keyof typeof SCRAMBLE
   })
 }
 
-/** Takes a blank page to the tool's origin, and opens the tool's group with the library of 0.7. */
-export async function openGroupOf07(page: Page, tool: string, name: string): Promise<JSHandle<Keeper>> {
-  const testServer = page.url()
-  await page.context().route(`**${releasedPage('0.7')}*`, async (route) => {
-    const url = new URL(new URL(route.request().url()).pathname, testServer).href
-    await route.fulfill({ response: await route.fetch({ url }) })
-  })
+/** Takes the page to a document of the tool's origin that does not start the tool. */
+export async function visitWithoutTool(page: Page, tool: string): Promise<void> {
   await page.route('**/favicon.ico', (route) => route.fulfill({ status: 204 }))
-  // Any document of that origin will do, unless it starts the tool.
   await page.goto(new URL('/api/visitors', tool).href)
-  return page.evaluateHandle(
-    async ({ library, name }) => {
-      const { Keeper }: typeof window.tabkeeper = await import(library)
-      return Keeper.openGroup({ name, signaling: [`ws://${location.host}/signal`], onInvitation: () => false })
-    },
-    { library: `${releasedPage('0.7')}tabkeeper.js`, name },
-  )
+}
+
+/** Opens the tool over what it had stored in that release. */
+export async function openRecorded(page: Page, tool: string, release: string, scene: string): Promise<void> {
+  await visitWithoutTool(page, tool)
+  await page.addInitScript(clockOf(await restore(page, release, scene)))
+  await page.goto(tool)
 }
