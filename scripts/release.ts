@@ -1,11 +1,14 @@
-// `npm run release -- VERSION [--skip-tests]` runs the tests, commits the version, makes the fixtures
-// of that commit, and packs it into out/. It neither pushes nor publishes.
+// `npm run release -- 1.2.3 [--skip-tests]` runs the tests, records what the release stores, commits
+// that with the version, and packs it into out/. It neither pushes nor publishes.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { VERSION } from '../src/base/build.ts'
+import { RECORDINGS } from '../test/fixtures/recordings.ts'
 import { unlinkMissing } from './packed-documents.ts'
+import { setToRecord, VERSION_FILE } from './release-rule.ts'
 
 const top = fileURLToPath(new URL('..', import.meta.url))
 const run = (program: string, args: readonly string[], cwd = top): string =>
@@ -22,10 +25,29 @@ function pack(from: string, into: string): string {
   return join(into, filename)
 }
 
+/** Adds a set of recordings. If that fails, it undoes all changes, so that the release can be repeated. */
+function record(name: string): void {
+  for (const part of ['browser', 'node', 'trees']) {
+    const script = `scripts/record/${part}.ts`
+    if (spawnSync('npx', ['tsx', script, name], { cwd: top, stdio: 'inherit' }).status === 0) continue
+    rmSync(join(RECORDINGS, name), { recursive: true, force: true })
+    run('git', ['checkout', '--', '.'])
+    refuse(`${script} has failed, and nothing was changed.`)
+  }
+  writeFileSync(join(RECORDINGS, name, VERSION_FILE), `${VERSION}\n`)
+  run('git', ['add', RECORDINGS])
+}
+
 const [version = '', ...rest] = process.argv.slice(2).filter((word) => word !== '--skip-tests')
 if (!/^\d+\.\d+\.\d+(-[\da-z.-]+)?$/i.test(version) || rest.length > 0)
   refuse('give one version, as in `npm run release -- 1.2.3`.')
 if (run('git', ['status', '--porcelain']) !== '') refuse('commit or remove your changes first.')
+let newSet: string | null
+try {
+  newSet = setToRecord(version, VERSION, RECORDINGS)
+} catch (error) {
+  refuse((error as Error).message)
+}
 
 if (!process.argv.includes('--skip-tests')) {
   console.log('Running all tests, which takes hours. If this commit has passed them, add --skip-tests.')
@@ -38,20 +60,16 @@ console.log(`Setting the version to ${version}.`)
 run('npm', ['version', version, '--no-git-tag-version', '--allow-same-version', '--ignore-scripts'])
 const build = join(top, 'src/base/build.ts')
 writeFileSync(build, readFileSync(build, 'utf8').replace(/(?<=RELEASE = 'tabkeeper )[^']+/, version))
-run('git', ['commit', '--all', '--allow-empty', '--message', `Release ${version}`])
-const commit = run('git', ['rev-parse', '--short=8', 'HEAD'])
 
-const release = version.replace(/^(\d+\.\d+)\.0$/, '$1')
-const commits = join(top, 'test/fixtures/releases/commits.json')
-writeFileSync(
-  commits,
-  `${JSON.stringify({ ...JSON.parse(readFileSync(commits, 'utf8')), [release]: commit }, null, 2)}\n`,
-)
-console.log(`Making the fixtures of ${release}.`)
-run('npx', ['tsx', 'scripts/previous-build.ts', commit])
-
-console.log('Building and packing.')
+console.log('Building.')
 run('npm', ['run', '--silent', 'build'])
+if (newSet !== null) {
+  console.log(`Recording what ${newSet} stores.`)
+  record(newSet)
+}
+run('git', ['commit', '--all', '--allow-empty', '--message', `Release ${version}`])
+
+console.log('Packing.')
 const stage = mkdtempSync(join(tmpdir(), 'tabkeeper-pack-'))
 try {
   run('tar', ['-xzf', pack(top, stage)], stage)

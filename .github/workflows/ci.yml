@@ -57,17 +57,11 @@ jobs:
       run:
         shell: bash
     steps:
-      # Old releases are built from the history.
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0
           persist-credentials: false
       - name: Let git read the checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/cache@v4
-        with:
-          path: .cache/releases
-          key: releases-${{ matrix.name }}-${{ hashFiles('test/fixtures/releases/commits.json', 'test/fixtures/releases/pinned/*', 'scripts/*-build.ts', 'scripts/release-parts.ts') }}
       # One stage gets the folder of Node 24. All others stay on Node 20.
       - if: matrix.needsNode24
         uses: actions/setup-node@v4
@@ -110,7 +104,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:

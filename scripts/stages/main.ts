@@ -1,17 +1,13 @@
 // `npm test`, `npm run test:ci` and `npm run test:nightly`. Names of stages may follow `--`, and
 // `--list` only prints the names as JSON.
-import { HAS_HISTORY } from '../../test/fixtures/releases/built.ts'
 import { runStages, secondsSince } from './run.ts'
 import { type Stage, selectStages } from './table.ts'
 import { type Plan, skipWithoutBrowser } from './without-browser.ts'
-import { refuseInWorkflow, skippedWithoutHistory } from './without-history.ts'
 
 const [tier, ...words] = process.argv.slice(2) as [Stage['tier'], ...string[]]
 const command = tier === 'test' ? 'npm test' : `npm run test:${tier}`
 
 async function main(stages: readonly Stage[]): Promise<number> {
-  // No stage of `npm test` needs the history.
-  if (!HAS_HISTORY && tier !== 'test') refuseInWorkflow(process.env)
   const start = performance.now()
   console.log(`${command}: ${stages.length} stages, with their logs in out/`)
   // A single stage builds what it needs, and of the tier `test` only one needs a build.
@@ -29,8 +25,6 @@ async function main(stages: readonly Stage[]): Promise<number> {
   const tests = results.reduce((sum, one) => sum + one.tests.passed, 0)
   console.log(`${command}: ${tests} tests passed, ${secondsSince(start)} s`)
   console.log(`stages: ${results.length - failed.length} passed, ${failed.length} failed`)
-  const skipped = HAS_HISTORY ? null : skippedWithoutHistory(results)
-  if (skipped !== null) console.log(skipped)
   return failed.length > 0 ? 1 : 0
 }
 

@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process'
 import { createWriteStream, mkdirSync, rmSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { stripVTControlCharacters } from 'node:util'
-import { HAS_HISTORY, NO_HISTORY } from '../../test/fixtures/releases/built.ts'
 import { withoutShell } from '../programs.ts'
 import { HAS_AUTOGROUPS, runWhenIdle } from './priority.ts'
 import { inShort, readReport, type Tests } from './reports.ts'
@@ -65,8 +64,7 @@ async function run(stage: Stage): Promise<Result> {
   let problem = status === 0 ? null : `it exited with ${status}`
   try {
     if (runner !== undefined) tests = readReport(runner, report)
-    tests = { ...tests, skipped: tests.skipped + lines.filter((line) => line.endsWith(NO_HISTORY)).length }
-    if (tests.skipped > 0 && HAS_HISTORY) problem ??= `${tests.skipped} tests were skipped`
+    if (tests.skipped > 0) problem ??= `${tests.skipped} tests were skipped`
   } catch (error) {
     problem ??= `it left no report: ${error}`
   }

@@ -97,7 +97,7 @@ const PAUSE_MARKS = [
 ]
 
 /** Words in the titles of the stories that guard data or locks, or that link two browsers. */
-const ENGINE_STORIES = ['data', 'lock', 'task', 'closed', 'crashes', 'reloaded', 'goes', 'browser joins']
+const ENGINE_STORIES = ['data', 'lock', 'task', 'closed', 'crashes', 'reloaded', 'goes', 'browser joins', 'version']
 
 /** The files with tests that are tagged @smoke. Loading all others would double the stage's time. */
 const SMOKE_FILES = ['ensemble', 'readme', 'recipes', 'signaling'].map((name) => `test/browser/${name}.spec.ts`)
@@ -184,8 +184,6 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   devices: needing(['turn', 'firefox'], devices('--long')),
   'nemesis-leveldb': nemesis(300, '--seeds', '1-10'),
   'nemesis-jobs': nemesis(180, '--workload', 'jobs', '--seeds', '1-5'),
-  'nemesis-jobs-older-leader': nemesis(60, '--workload', 'jobs', '--older', 'A'),
-  'nemesis-jobs-older-workers': nemesis(60, '--workload', 'jobs', '--older', 'B,G', '--seeds', '2'),
   'nemesis-jobs-space': space(),
   'nemesis-webkit': inWebKit(nemesis(180, '--workload', 'jobs', '--engine', 'webkit', '--seeds', '1-3')),
   'nemesis-firefox': needing(['firefox'], nemesis(180, '--workload', 'jobs', '--engine', 'firefox')),
