@@ -1,5 +1,5 @@
 import { equalBytes } from '../base/bytes.ts'
-import { BASE_LAYOUT, isHeartbeat } from './codec.ts'
+import { isHeartbeat } from './codec.ts'
 import { endStream, FrameQueue } from './framing.ts'
 import { isIntroduction } from './introduction.ts'
 
@@ -23,11 +23,11 @@ const CONTROL_BYTES_MAX = 128 * 1024
 
 /** The type byte of a mark. The types of Zab's messages count up from 1 (see codec.ts). */
 const MARK_TYPE = 129
-const MARK = new Uint8Array([BASE_LAYOUT, MARK_TYPE])
+const MARK = Uint8Array.of(MARK_TYPE)
 
 /** A probe tests whether a link is alive. The other side answers it with an echo. */
-export const PROBE: Uint8Array = new Uint8Array([BASE_LAYOUT, 130])
-export const ECHO: Uint8Array = new Uint8Array([BASE_LAYOUT, 131])
+export const PROBE: Uint8Array = Uint8Array.of(130)
+export const ECHO: Uint8Array = Uint8Array.of(131)
 
 export const isStreamMark = (message: Uint8Array): boolean => equalBytes(message, MARK)
 

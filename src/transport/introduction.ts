@@ -1,7 +1,6 @@
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { DecodeError, Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
-import { BASE_LAYOUT } from './codec.ts'
 
 /**
  * A signaling message that travels over existing links between replicas, so that members can
@@ -25,11 +24,10 @@ const TYPE = 128
 /** The maximum length of the text, in UTF-16 code units. */
 export const INTRODUCTION_LENGTH_MAX = 64 * 1024
 
-export const isIntroduction = (message: Uint8Array): boolean => message[0] === BASE_LAYOUT && message[1] === TYPE
+export const isIntroduction = (message: Uint8Array): boolean => message[0] === TYPE
 
 export const encodeIntroduction = ({ from, to, forward, text }: Introduction): Uint8Array<ArrayBuffer> =>
   new Writer(64 + text.length)
-    .byte(BASE_LAYOUT)
     .byte(TYPE)
     .long(from)
     .long(to ?? 0)
@@ -41,7 +39,7 @@ export const encodeIntroduction = ({ from, to, forward, text }: Introduction): U
 export function decodeIntroduction(message: Uint8Array): Introduction {
   if (message.length > 3 * INTRODUCTION_LENGTH_MAX) throw new DecodeError(`introduction of ${message.length} bytes`)
   const reader = new Reader(message)
-  if (reader.byte() !== BASE_LAYOUT || reader.byte() !== TYPE) throw new DecodeError('no introduction')
+  if (reader.byte() !== TYPE) throw new DecodeError('no introduction')
   const from = reader.long()
   if (!isReplicaId(from)) throw new DecodeError(`${from} is no replica id`)
   const to = reader.long()

@@ -3,7 +3,7 @@
 //
 // 1. If the ensemble has a secret, send `challenge` with a nonce, and answer the peer's with
 //    `proof`, an HMAC under the secret.
-// 2. Send `hello`, which describes this replica: its id, ensemble, versions and channels.
+// 2. Send `hello`, which describes this replica: its id, ensemble, version and channels.
 // 3. Answer the peer's hello with `accept` or `refuse`.
 //
 // Greetings travel on `control`, the link's main channel.

@@ -1,4 +1,4 @@
-import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
+import { VERSION } from '../../src/base/build.ts'
 import { RUNS_ALONE } from '../fixtures/alone.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open, settled } from './in-page.ts'
@@ -25,12 +25,11 @@ test('garbage from a peer closes that link and nothing else', async ({ tabs }) =
         '/src/transport/open-peer-link.ts',
       )) as typeof import('../../src/transport/open-peer-link.ts')
       const self = (2 ** 53 - 1) as import('../../src/index.ts').ReplicaId
-      const versions = { versionMin: version, versionMax: version, format: 1 }
       const hello = {
         ensemble: ensemble as import('../../src/index.ts').EnsembleId,
         replica: self,
         incarnation: 1,
-        ...versions,
+        version,
         browser: 'elsewhere',
         build: 'stranger',
       }
@@ -70,7 +69,7 @@ test('garbage from a peer closes that link and nothing else', async ({ tabs }) =
         void mesh.join()
       })
     },
-    { ensemble: ensembleId, version: PEER_VERSION_MAX },
+    { ensemble: ensembleId, version: VERSION },
   )
   expect(closings).toHaveLength(2)
   for (const page of [one, two]) {

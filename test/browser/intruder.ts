@@ -1,13 +1,12 @@
+import { VERSION } from '../../src/base/build.ts'
 import type { EnsembleId, LinkId, ReplicaId } from '../../src/base/ids.ts'
 import type { LinkBinding } from '../../src/base/link.ts'
 import { setUpSignaling } from '../../src/keeper/joining/page-signaling.ts'
 import { Mesh } from '../../src/mesh/mesh.ts'
 import { openRtcConnection } from '../../src/mesh/rtc-connection.ts'
-import { PEER_VERSION_MAX, PEER_VERSION_MIN } from '../../src/transport/codec.ts'
 import { openPeerLink } from '../../src/transport/open-peer-link.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
 import { rtcByteChannel } from '../../src/transport/rtc-byte-channel.ts'
-import { HIGHEST_FORMAT } from '../../src/zab/membership.ts'
 
 export interface Held {
   readonly link: PeerLink
@@ -45,9 +44,7 @@ export class Intruder {
       ensemble,
       replica: alias ?? self,
       incarnation: Date.now() * 1000,
-      versionMin: PEER_VERSION_MIN,
-      versionMax: PEER_VERSION_MAX,
-      format: HIGHEST_FORMAT,
+      version: VERSION,
       browser: 'elsewhere',
       build: 'intruder',
     }

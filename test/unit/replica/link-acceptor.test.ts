@@ -158,7 +158,7 @@ describe('a link acceptor', () => {
 
   it.each([
     ['EnsembleMismatch', hello(2, { ensemble: 'b'.repeat(32) as EnsembleId })],
-    ['Incompatible', hello(2, { versionMin: 9, versionMax: 9 })],
+    ['Incompatible', hello(2, { version: 9 })],
   ])('reports %s on both sides, as a refusal', async (code, other) => {
     const [one, two] = [acceptor(hello(1)), acceptor(other)]
     const [a, b] = cable()

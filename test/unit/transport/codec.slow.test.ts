@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
-import { decodeMessage, encodeMessage, PEER_VERSION_MAX } from '../../../src/transport/codec.ts'
+import { decodeMessage, encodeMessage } from '../../../src/transport/codec.ts'
 import { decodeEntries, encodeEntries } from '../../../src/zab/entry-codec.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 import { anyMessage, messages } from './messages.ts'
@@ -50,31 +50,16 @@ describe('the message codec', () => {
     expect(refused).toBeGreaterThan(20_000)
   })
 
-  it('refuses other versions, unknown types, and numbers out of range', () => {
+  it('refuses unknown types, and numbers out of range', () => {
     const ping = encodeMessage({ kind: 'ping', nonce: 1, token: 2, committed: makeZxid(1, 1), wanted: false })
     const changed = (at: number, value: number) => {
       const bytes = ping.slice()
       bytes[at] = value
       return () => decodeMessage(bytes)
     }
-    // The version, the type, and the first byte of `committed`, which follows two longs.
-    expect(changed(0, PEER_VERSION_MAX + 1)).toThrow(/version/)
-    expect(changed(1, 0)).toThrow(/type/)
-    expect(changed(18, 0x7f)).toThrow(DecodeError)
-  })
-
-  it('uses a later version only for what the first one cannot express', () => {
-    const ping = { kind: 'ping', nonce: 1, token: 2, committed: makeZxid(1, 1), wanted: false } as const
-    expect(encodeMessage(ping)[0]).toBe(1)
-    expect(encodeMessage({ ...ping, named: [] })[0]).toBe(2)
-    const pong = { kind: 'pong', nonce: 1, token: 2, touched: new Uint8Array(0), hidden: false } as const
-    const bytes = encodeMessage({ ...pong, alone: true, leaves: false })
-    expect(bytes[0]).toBe(3)
-    // Only older releases send the shorter layouts.
-    expect(() => decodeMessage(Uint8Array.of(2, ...bytes.subarray(1, -2)))).toThrow(/of version 2/)
-    const candidate = encodeMessage({ kind: 'candidate', nonce: 1 })
-    candidate[0] = 2
-    expect(() => decodeMessage(candidate)).toThrow(/of version 2/)
+    // The type, and the first byte of `committed`, which follows two longs.
+    expect(changed(0, 0)).toThrow(/type/)
+    expect(changed(17, 0x7f)).toThrow(DecodeError)
   })
 
   it('encodes and decodes batches of entries in ascending order, and refuses any other order', () => {

@@ -37,7 +37,7 @@ function portPair(): readonly ByteChannel[] {
 }
 
 const open = (channel: ByteChannel, replica: number) => {
-  const about = { incarnation: 1, versionMin: 1, versionMax: 2, format: 1, browser: 'b', build: 'test' }
+  const about = { incarnation: 1, version: 10, browser: 'b', build: 'test' }
   const hello = { ...about, ensemble: 'a'.repeat(32) as EnsembleId, replica: replica as ReplicaId }
   return openPeerLink(channel, hello, { linkId: 1 as LinkId })
 }

@@ -1,6 +1,6 @@
 import { MessageChannel } from 'node:worker_threads'
 import { describe, expect, it, vi } from 'vitest'
-import { equalBytes } from '../../../src/base/bytes.ts'
+import { equalBytes, toHex } from '../../../src/base/bytes.ts'
 import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
@@ -17,9 +17,7 @@ const hello = (replica: number, more: Partial<Hello> = {}): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,
   replica: replica as ReplicaId,
   incarnation: 3,
-  versionMin: 1,
-  versionMax: 2,
-  format: 1,
+  version: 10,
   browser: 'b',
   build: 'test',
   ...more,
@@ -52,19 +50,18 @@ const codes = async (self: Partial<Hello>, peer: Partial<Hello>, more: Partial<P
 }
 
 describe('the handshake', () => {
-  it('gives each side the id and the log format of the other', async () => {
+  it('gives each side the id, the incarnation and the browser of the other', async () => {
     const links = memoryLinkPair()
     const [a, b] = await Promise.all([
       openPeerLink(links[0], hello(1), options()),
-      openPeerLink(links[1], hello(2, { incarnation: 4, browser: 'c', format: 2, versionMax: 3 }), options()),
+      openPeerLink(links[1], hello(2, { incarnation: 4, browser: 'c' }), options()),
     ])
     expect([a.peer, b.peer]).toEqual([2, 1])
-    expect(a.about).toEqual({ incarnation: 4, browser: 'c', format: 2 })
-    expect(b.about).toEqual({ incarnation: 3, browser: 'b', format: 1 })
+    expect(a.about).toMatchObject({ incarnation: 4, browser: 'c' })
+    expect(b.about).toMatchObject({ incarnation: 3, browser: 'b' })
   })
 
   it('refuses incompatible peers on both sides, with the same error code', async () => {
-    expect(await codes({ versionMin: 2 }, { versionMin: 1, versionMax: 1 })).toEqual(['UpdateNeeded', 'UpdateNeeded'])
     const other = await codes({}, { ensemble: 'b'.repeat(32) as EnsembleId })
     expect(other).toEqual(['EnsembleMismatch', 'EnsembleMismatch'])
     // Both are replica 1.
@@ -72,7 +69,25 @@ describe('the handshake', () => {
     // The peer has incarnation 2, but its log is at 3: another worker has claimed it since.
     const lower = await codes({}, { incarnation: 2 }, { knownIncarnation: () => 3 })
     expect(lower).toEqual(['StorageFailed', 'StorageFailed'])
-    expect(await codes({ format: 2 }, { format: 1 })).toEqual(['open', 'open'])
+    expect(await codes({ build: 'a patch release' }, {})).toEqual(['open', 'open'])
+  })
+
+  it.each([
+    [{ version: 9, build: 'old' }, /^Replica 2 runs an older release \(old\).*reload that page/],
+    [{ version: 9, lasting: true }, /^Replica 2 runs an older release.*update that gateway/],
+    [{ version: 11 }, /^Replica 1 runs an older release \(test\)/],
+  ])('refuses a peer with %j, and tells both sides which one is older', async (peer, reason) => {
+    const [a, b] = memoryLinkPair()
+    const both = [openPeerLink(a, hello(1), options()), openPeerLink(b, hello(2, peer), options())]
+    const refusal = { code: 'UpdateNeeded', message: expect.stringMatching(reason) }
+    expect(await Promise.allSettled(both)).toMatchObject([{ reason: refusal }, { reason: refusal }])
+  })
+
+  it('keeps the layout of the hello, by which every version learns that it is refused', () => {
+    const fields = ['0001', '00000020', '61'.repeat(32), '0000000000000001', '0000000000000003']
+    const rest = ['0000000a'.repeat(3), '0000000162', '0000000474657374', '00000008', '0000010000000000']
+    const bytes = encodeGreeting({ kind: 'hello', hello: hello(1, { lasting: true }) })
+    expect(toHex(bytes)).toBe([...fields, ...rest].join(''))
   })
 
   it('fails on invalid bytes, on any other message before the handshake has ended, on a close, and at its deadline', async () => {

@@ -14,9 +14,7 @@ const hello = (replica: number): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,
   replica: replica as ReplicaId,
   incarnation: 1,
-  versionMin: 1,
-  versionMax: 1,
-  format: 1,
+  version: 10,
   browser: 'b',
   build: 'test',
 })
