@@ -3,8 +3,10 @@
 // and exits with 1 if a report is out of date. It reads lib/, so the package must be built.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
 
 const top = fileURLToPath(new URL('..', import.meta.url))
+const { values: flags } = parseArgs({ options: { check: { type: 'boolean' } } })
 const FOLDER = 'docs/api-report'
 
 const withoutComments = (declarations: string): string =>
@@ -16,7 +18,7 @@ const withoutComments = (declarations: string): string =>
 for (const file of readdirSync(`${top}lib`).filter((name) => name.endsWith('.d.ts'))) {
   const path = `${FOLDER}/${file.replace('.d.ts', '.txt')}`
   const report = withoutComments(readFileSync(`${top}lib/${file}`, 'utf8'))
-  if (!process.argv.includes('--check')) {
+  if (!flags.check) {
     mkdirSync(top + FOLDER, { recursive: true })
     writeFileSync(top + path, report)
   } else if (!existsSync(top + path) || readFileSync(top + path, 'utf8').replaceAll('\r\n', '\n') !== report) {

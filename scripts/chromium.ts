@@ -1,10 +1,12 @@
 // Prints which Chromium the tests will use, or exits with a sentence that says why there is none.
 // With `--whole`, it looks for a complete browser: some tests do not run in a headless shell.
 import { spawnSync } from 'node:child_process'
+import { parseArgs } from 'node:util'
 import { findChromium, findWholeChromium } from '../test/browser/chromium.ts'
 
 try {
-  const { executablePath, env, source } = await (process.argv.includes('--whole')
+  const { values: flags } = parseArgs({ options: { whole: { type: 'boolean' } } })
+  const { executablePath, env, source } = await (flags.whole
     ? findWholeChromium()
     : findChromium())
   const { stdout, stderr, status } = spawnSync(executablePath, ['--version'], {

@@ -47,7 +47,7 @@ async function visit(browser: BrowserContext, folder: string): Promise<Downloads
     await page.waitForFunction('window.done', undefined, { polling: 50 })
     for (let seen = 0; seen < site.served.size; ) {
       seen = site.served.size
-      await page.evaluate((ms) => new Promise((resolve) => setTimeout(resolve, ms)), QUIET_MS)
+      await page.waitForTimeout(QUIET_MS)
     }
     const scripts = [...site.served].filter((path) => path.endsWith('.js'))
     const sizeOf = (path: string): number => gzipSync(readFileSync(join(folder, path)), { level: 9 }).length

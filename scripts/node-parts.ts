@@ -1,5 +1,6 @@
 // Replacements for the Node dependencies of simple-peer (see simple-peer.ts). They can be small,
 // because the product uses simple-peer only to make connections, and not as a stream of bytes.
+import { bytesToHex } from '@noble/hashes/utils.js'
 
 type Listener = (...details: unknown[]) => void
 
@@ -37,8 +38,7 @@ export const buffer = { Buffer: { from: <T>(bytes: T): T => bytes } }
 
 /** Random names for simple-peer's channel, in hexadecimal. */
 export const randomBytes = (length: number): { readonly toString: () => string } => ({
-  toString: () =>
-    Array.from(crypto.getRandomValues(new Uint8Array(length)), (byte) => byte.toString(16).padStart(2, '0')).join(''),
+  toString: () => bytesToHex(crypto.getRandomValues(new Uint8Array(length))),
 })
 
 /** Returns a logger that prints nothing. */

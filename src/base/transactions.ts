@@ -5,6 +5,7 @@
 //   (WebKit bug 324094). That blocks upgrades and deletion. It blocks all transactions too if the
 //   worker has called `commit`, or has begun a second transaction on that connection.
 
+import pLimit from 'p-limit'
 import { swallow } from './debug.ts'
 
 const ATTEMPTS = 3
@@ -47,12 +48,4 @@ export function transact<Tx extends { readonly done: Promise<void>; readonly err
 export type Schedule = <T>(act: () => Promise<T>) => Promise<T>
 
 /** Returns a function that starts each `act` after the previous one has settled. */
-export function oneAtATime(): Schedule {
-  let last: Promise<unknown> = Promise.resolve()
-  return (act) => {
-    const result = last.then(act)
-    // The queue must not keep the latest result in memory.
-    last = result.then(() => undefined, swallow())
-    return result
-  }
-}
+export const oneAtATime = (): Schedule => pLimit(1)

@@ -1,5 +1,5 @@
 // Formats errors, states, paths and node data as text for the inspector.
-import type { ClientState, ErrorCode, Stat, TaskFailure } from '../index.ts'
+import { type ClientState, type ErrorCode, type Stat, type TaskFailure, textOf } from '../index.ts'
 
 export const plural = (count: number, word: string): string =>
   `${count.toLocaleString('en')} ${word}${count === 1 ? '' : 's'}`
@@ -58,7 +58,7 @@ export function shownName(parent: string, name: string): string {
 
 /** `valueText` breaks JSON that is longer than this into several lines. */
 const LINE_MAX = 80
-/** How many bytes of a node's data are shown at most. */
+/** How many characters of a node's text are shown at most. */
 export const SHOWN_MAX = 65_536
 /** How many bytes of binary data are shown. */
 const HEX_MAX = 256
@@ -72,12 +72,10 @@ export interface ShownData {
 /** Returns the data as text if it is UTF-8 text, and otherwise its first bytes in hexadecimal. */
 export function showData(data: Uint8Array | null): ShownData {
   if (data === null) return { text: '', isWhole: true }
-  const part = data.subarray(0, SHOWN_MAX)
-  const isWhole = part.length === data.length
   try {
-    // With `stream`, a character that is cut off at the end is dropped instead of throwing.
-    const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(part, { stream: !isWhole })
-    if (!hasControls(text.replaceAll('\r\n', '\n'))) return { text, isWhole: isWhole && !hasMixedLineEnds(text) }
+    const all = textOf(data)
+    const text = all.slice(0, SHOWN_MAX)
+    if (!hasControls(text.replaceAll('\r\n', '\n'))) return { text, isWhole: text === all && !hasMixedLineEnds(text) }
   } catch {}
   const bytes = [...data.subarray(0, HEX_MAX)].map((byte) => byte.toString(16).padStart(2, '0')).join(' ')
   return { text: data.length > HEX_MAX ? `${bytes} …` : bytes, isWhole: false }

@@ -1,5 +1,6 @@
 // The hooks that make a page work: as a task worker, as a server for guests, or as a guest.
 import { useEffect, useRef } from 'react'
+import { wait } from '../base/wait.ts'
 import {
   type AnyTasks,
   type GuestInfo,
@@ -139,7 +140,7 @@ export function useServeGuests<M extends TaskMap<M> = AnyTasks>(
         )
         shown = keepEqual(shown, { guests, links: links.filter((link) => link.queue === name), isPending: false })
         show(shown)
-        await new Promise((resolve) => setTimeout(resolve, READ_EVERY))
+        await wait(READ_EVERY)
       }
     }
     await Promise.race([ended, list()])

@@ -30,9 +30,7 @@ const OWNER_LENGTH_MAX = 256
  */
 const AUTHORIZE_WITHIN = 10_000
 
-/**
- * Returns the route in a connection's URL, or null if it has none, as with pages of older versions.
- */
+/** Returns the route in a connection's URL, or null if it has no valid one. */
 export function routeIn(url: URL): string | null {
   const route = url.searchParams.get('route') ?? ''
   return /^[0-9a-f]{32}$/.test(route) ? route : null

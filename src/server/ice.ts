@@ -1,6 +1,6 @@
 // The STUN and TURN servers that a signaling server announces to its pages.
 
-import { utf8 } from '../base/bytes.ts'
+import { toBase64, utf8 } from '../base/bytes.ts'
 import { needsCredentials, parseIceServers } from '../base/ice-servers.ts'
 import { RatesByAddress } from './rate-limit.ts'
 import type { Refusals } from './refusals.ts'
@@ -158,5 +158,5 @@ async function turnCredentials(secret: string): Promise<Omit<IceServer, 'urls'>>
   const username = `${Math.floor((Date.now() + VALID_FOR) / 1000)}:${crypto.randomUUID().slice(0, 8)}`
   const key = await crypto.subtle.importKey('raw', utf8(secret), { name: 'HMAC', hash: 'SHA-1' }, false, ['sign'])
   const mac = new Uint8Array(await crypto.subtle.sign('HMAC', key, utf8(username)))
-  return { username, credential: btoa(String.fromCharCode(...mac)) }
+  return { username, credential: toBase64(mac) }
 }

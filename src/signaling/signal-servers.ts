@@ -150,9 +150,7 @@ export class SignalServers {
     }))
   }
 
-  /**
-   * Records the id of a server's log store, and reports if it changes. Older servers send no id.
-   */
+  /** Records the id of a server's log store, and reports if it changes. */
   metStore(url: string, id: unknown): void {
     const known = this.#stores.get(url)
     if (typeof id !== 'string' || known === id || known === null) return

@@ -1,4 +1,4 @@
-import { KeeperError, toJson } from '../index.ts'
+import { KeeperError, textOf, toJson } from '../index.ts'
 
 /** How a value is stored in a node: as JSON (the default), as plain text, or as bytes. */
 export type Format = 'json' | 'text' | 'bytes'
@@ -40,7 +40,7 @@ export function decode(data: Uint8Array | null, as: Format, path: string): unkno
   if (data === null || (as === 'json' && data.length === 0)) return undefined
   if (as === 'bytes') return data
   try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(data)
+    const text = textOf(data)
     return as === 'text' ? text : JSON.parse(text)
   } catch (cause) {
     const remedy = as === 'json' ? "; for plain text give { as: 'text' }" : ''

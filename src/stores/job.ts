@@ -1,3 +1,4 @@
+import { wait } from '../base/wait.ts'
 import type { AnyTasks, Job, JobProgress, Keeper, TaskMap, TaskQueue } from '../index.ts'
 import { badArgument, checkKeeper, checkOptions, checkQueue } from './arguments.ts'
 import { Changes, QUEUES } from './changes.ts'
@@ -98,7 +99,7 @@ class JobView<Out> {
     const copied = new AbortController()
     const changes = new Changes(keeper, [FILES], () => true, AbortSignal.any([stop, copied.signal]))
     while (this.#progress?.onlyHere && !stop.aborted) {
-      await new Promise((resolve) => setTimeout(resolve, COPIES_PAUSE))
+      await wait(COPIES_PAUSE)
       if (!stop.aborted) await changes.next()
       // `followJob` notices by itself that a job was deleted.
       const progress = stop.aborted ? null : await job.progress().catch(() => this.#progress)

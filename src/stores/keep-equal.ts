@@ -1,11 +1,10 @@
+import { equalBytes } from '../base/bytes.ts'
+
 const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 
 export const isSameBytes = (one: unknown, other: unknown): boolean =>
-  one instanceof Uint8Array &&
-  other instanceof Uint8Array &&
-  one.length === other.length &&
-  one.every((byte, at) => byte === other[at])
+  one instanceof Uint8Array && other instanceof Uint8Array && equalBytes(one, other)
 
 /**
  * Structural sharing: returns `next`, with every plain object, array and Uint8Array that equals its

@@ -23,8 +23,8 @@ export interface Failure {
   readonly error: unknown
   /** The error's code if it is a KeeperError, otherwise null. */
   readonly code: KeeperError['code'] | null
-  /** The error's own properties, such as `code` or `status`. Tabkeeper 0.3 sends none. */
-  readonly fields?: Readonly<Record<string, unknown>>
+  /** The error's own properties, such as `code` or `status`. */
+  readonly fields: Readonly<Record<string, unknown>>
 }
 
 /**
@@ -32,8 +32,7 @@ export interface Failure {
  *
  * The called page sends `recheck` when messages may have been lost. The caller responds with
  * `waiting`, which lists its unanswered calls. The called page then sends a failure for each of
- * them that it is not running. Release 0.3 ignores these two kinds, because they have no `call`
- * field.
+ * them that it is not running.
  */
 export type CallMessage =
   | Call
@@ -73,7 +72,7 @@ export function failureOf(call: number, error: unknown): Failure {
 }
 
 /** Rebuilds the error that the caller's promise rejects with. */
-export function thrownBy({ error, code, fields = {} }: Failure): unknown {
+export function thrownBy({ error, code, fields }: Failure): unknown {
   if (!(error instanceof Error)) return error
   const thrown = code === null ? error : new KeeperError(code, error.message, { cause: error.cause })
   for (const [name, value] of Object.entries(fields))

@@ -1,6 +1,6 @@
 // Encodes an invitation as text (`tk1-` and base64url of JSON), and finds such a text in a link or
-// message.
-import { fromBase64, fromUtf8, toBase64, utf8 } from '../../base/bytes.ts'
+// message. People save links, so the format must stay readable in every version.
+import { EMPTY, fromBase64, fromBase64Url, fromUtf8, toBase64, toBase64Url, utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -20,6 +20,7 @@ export interface Invitation {
    */
   readonly ensemble: string
   readonly id: EnsembleId
+  /** Every saved link for guests names their role `worker`, so that name must stay. */
   readonly role: 'member' | 'client' | 'worker'
   /**
    * The secret for a member. For a client or guest, a key that does not allow membership. Null if
@@ -70,8 +71,7 @@ export function writeInvitation(invitation: Invitation): string {
   const to = server === undefined ? (signaling.length === 0 ? { d: device } : {}) : { w: server }
   const more = { ...(role === 'member' ? {} : { r: role }), ...to, o: route, x: until, a: isAppNamed }
   const plain = { n: ensemble, i: id, ...more, s: secret === null ? null : toBase64(secret), u: signaling }
-  const text = toBase64(utf8(JSON.stringify(plain)))
-  return PREFIX + text.replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '')
+  return PREFIX + toBase64Url(utf8(JSON.stringify(plain)))
 }
 
 /**
@@ -131,8 +131,9 @@ export function findInvitation(given: string | URL): Invitation | null {
  * words of a mail, so this tries each `}` as the end of the JSON.
  */
 function parseStart(encoded: string): Invitation | null {
-  const whole = encoded.slice(0, encoded.length % 4 === 1 ? -1 : undefined)
-  const bytes = Uint8Array.from(atob(whole.replaceAll('-', '+').replaceAll('_', '/')), (one) => one.charCodeAt(0))
+  // The decoder refuses a text that ends within a group of four characters with bits left over, as
+  // appended words do. So zero bits (`A`) fill the last group.
+  const bytes = fromBase64Url(encoded.padEnd(Math.ceil(encoded.length / 4) * 4, 'A')) ?? EMPTY
   for (let end = bytes.indexOf(CLOSING_BRACE); end >= 0; end = bytes.indexOf(CLOSING_BRACE, end + 1)) {
     const read = parse(bytes.subarray(0, end + 1))
     if (read !== null) return read

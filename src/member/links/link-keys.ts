@@ -1,6 +1,6 @@
 // End-to-end encryption for links that a signaling server relays (server-link.ts): an ECDH key
 // exchange through signaling, then AES-GCM with one key per direction.
-import { concat, toHex, utf8 } from '../../base/bytes.ts'
+import { concat, fromHex, toHex, utf8 } from '../../base/bytes.ts'
 
 /** What each end of a link sends to the other, in place of a WebRTC session description. */
 export interface Description {
@@ -22,8 +22,7 @@ export const writeDescription = ({ key, link }: Description): string =>
 export function readDescription(text: string): Description | null {
   const hex = /^a=fingerprint:p-256 ((?:[0-9A-F]{2}){65})\r$/m.exec(text)?.[1]
   if (hex === undefined) return null
-  const key = Uint8Array.from(hex.match(/../g) ?? [], (byte) => Number.parseInt(byte, 16))
-  return { key, link: /^a=link:([0-9a-f]{32})\r$/m.exec(text)?.[1] ?? null }
+  return { key: fromHex(hex), link: /^a=link:([0-9a-f]{32})\r$/m.exec(text)?.[1] ?? null }
 }
 
 /** A key pair for one link. */

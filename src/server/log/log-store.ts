@@ -75,7 +75,7 @@ export interface LogStoreParts {
 export interface LogListing {
   /** The ensemble's fingerprint. */
   readonly id: string
-  /** The hash of the ensemble's name. Null if only pages of an older version have used the log. */
+  /** The hash of the ensemble's name. Null if no page that has used the log has sent it. */
   readonly route: string | null
   readonly owner: string | null
   readonly bytes: number

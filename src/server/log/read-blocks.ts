@@ -18,9 +18,8 @@ export interface BlocksRead {
  * are numbered from `first` to `next - 1`. Those before `boundary` are a snapshot that was uploaded
  * separately, and are stored under different keys.
  *
- * A read never crosses `boundary`. Pages of older releases require each block of a reply to start
- * with the authentication tag (the last 16 bytes) of the block before it, and that does not hold
- * across the boundary.
+ * A read never crosses `boundary`. So each block of a reply starts with the authentication tag (the
+ * last 16 bytes) of the block before it, which does not hold across the boundary.
  */
 export function readForward(
   store: Store,

@@ -94,9 +94,7 @@ export interface StoredBlock {
    * record.
    */
   readonly snapshot: { readonly begins: boolean; readonly ends: boolean } | null
-  /**
-   * True if the block's record continues in the next block. Not for snapshots; older pages omit it.
-   */
+  /** True if the block's record continues in the next block. Not for snapshots. */
   readonly continues?: boolean
 }
 

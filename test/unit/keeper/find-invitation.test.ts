@@ -33,6 +33,14 @@ test.each([
   expect(findInvitation(form)).toEqual(invitation)
 })
 
+test('the invitation is found whatever its length, and whatever letters a mail appends', () => {
+  for (const ensemble of ['a', 'ab', 'abc'])
+    for (const appended of ['', 'z', 'Hi', 'Bye', 'Ciao', '_-_-_']) {
+      const mail = `${writeInvitation({ ...invitation, ensemble })}\n${appended}`
+      expect(findInvitation(mail)).toEqual({ ...invitation, ensemble })
+    }
+})
+
 test('a text without an invitation differs from one with a damaged invitation', () => {
   expect(findInvitation('https://app.example/tk1-notes')).toBeNull()
   expect(() => findInvitation(link.slice(0, -9))).toThrow(/cut short/)
