@@ -6,9 +6,7 @@ import { findChromium, findWholeChromium } from '../test/browser/chromium.ts'
 
 try {
   const { values: flags } = parseArgs({ options: { whole: { type: 'boolean' } } })
-  const { executablePath, env, source } = await (flags.whole
-    ? findWholeChromium()
-    : findChromium())
+  const { executablePath, env, source } = await (flags.whole ? findWholeChromium() : findChromium())
   const { stdout, stderr, status } = spawnSync(executablePath, ['--version'], {
     encoding: 'utf8',
     env: { ...process.env, ...env },

@@ -92,11 +92,10 @@ test('both sides learn that the relay has broken', async () => {
   await expect.poll(() => ends.map(({ closed }) => closed.length), within).toEqual([1, 1])
 })
 
-test('a member that cannot relay clients sees only ordinary WebRTC', async () => {
+test('a member that ignores the offer of a relay is still reached by WebRTC', async () => {
   const { ends, sockets, findPath } = pair({ memberRelays: false })
-  await new Promise((resolve) => setTimeout(resolve, 600))
+  await expect.poll(() => sockets.length, within).toBe(1)
   findPath()
   ends[0].control.send('hello')
   await expect.poll(() => ends[1].received).toEqual(['hello'])
-  expect(sockets).toEqual([])
 })

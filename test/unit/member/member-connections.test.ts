@@ -123,7 +123,7 @@ test('if the server does not help either, WebRTC is tried again, and then its fa
 test('a process without WebRTC asks the other side to come through a server', async () => {
   const asked = stage({ webRtc: false }).attempt(false)
   asked.connection.signal({ type: 'offer', sdp: '' })
-  await expect.poll(() => asked.signals).toEqual([{ type: 'socket', sdp: 'a=parallel\r\n' }])
+  await expect.poll(() => asked.signals).toEqual([{ type: 'socket', sdp: '' }])
   await expect.poll(() => asked.closed).toEqual([[expect.any(String), true]])
 
   const { attempt } = stage()

@@ -82,8 +82,8 @@ async function dialer({ hasWebRtc = true } = {}) {
     seen,
     servers,
     running: () => made.flatMap(({ isClosed, events }, i) => (isClosed ? [] : `${i} ${events ? 'WebRTC' : 'relay'}`)),
-    answer: (i: number, flags: { readonly parallel?: true } = { parallel: true }) =>
-      hear({ ...head, kind: 'signal', to: self, attempt: at(i).attempt, data: { type: 'answer', sdp: SDP, ...flags } }),
+    answer: (i: number) =>
+      hear({ ...head, kind: 'signal', to: self, attempt: at(i).attempt, data: { type: 'answer', sdp: SDP } }),
     announce: () => hear({ ...head, kind: 'announce' }),
     call: () => hear({ ...head, kind: 'here', to: self, call: true }),
     open: (i: number) => {
@@ -166,17 +166,6 @@ test('if the relayed link closes while WebRTC is still searching, a new race beg
   answer(2)
   pass(500)
   expect(running()).toEqual(['2 WebRTC', '3 relay'])
-})
-
-test('a member that allows no second connection gets the routes in turn, and keeps its link', async () => {
-  const { pass, answer, open, running } = await dialer()
-  answer(0, {})
-  pass(9000)
-  expect(running()).toEqual(['0 WebRTC'])
-  pass(1500)
-  open(1)
-  pass(35_000)
-  expect(running()).toEqual(['1 relay'])
 })
 
 test('a silent link is redialed, also if the first offer is lost, and stays until it is replaced', async () => {
