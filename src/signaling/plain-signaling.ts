@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../base/ids.ts'
-import { forWire, parseSignal } from './parse-signal.ts'
+import { parseSignal } from './parse-signal.ts'
 import type { Signal } from './signal.ts'
 import type { MemberSignaling, Signaling } from './signaling.ts'
 
@@ -25,7 +25,7 @@ export class PlainSignaling implements MemberSignaling {
   }
 
   send(signal: Signal, to?: ReplicaId): void {
-    this.#medium.send(forWire(signal), to)
+    this.#medium.send(signal, to)
   }
 
   async prepare(): Promise<void> {}

@@ -1,6 +1,6 @@
 import { concat, fromBase64, fromUtf8, toBase64, toHex, utf8 } from '../base/bytes.ts'
 import type { ReplicaId } from '../base/ids.ts'
-import { BOX_LENGTH_MAX, forWire, parseSignal } from './parse-signal.ts'
+import { BOX_LENGTH_MAX, parseSignal } from './parse-signal.ts'
 import type { SealedSignal, Signal } from './signal.ts'
 
 export interface SealParts {
@@ -81,7 +81,7 @@ export class Seal {
     if (toLife === undefined) return null
     const n = LASTING.has(signal.kind) ? 0 : ++this.#count
     const nonce = random(new Uint8Array(NONCE_BYTES))
-    const text = utf8(JSON.stringify({ life: this.#life, toLife, n, signal: forWire(signal) }))
+    const text = utf8(JSON.stringify({ life: this.#life, toLife, n, signal }))
     const terms = { name: 'AES-GCM', iv: nonce, additionalData: this.#bound(from, to) }
     const sealed = new Uint8Array(await subtle.encrypt(terms, key, text))
     return { kind: 'sealed', from, to, box: toBase64(concat([nonce, sealed])) }

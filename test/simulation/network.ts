@@ -180,7 +180,7 @@ class Wire {
     world.at(at, to.self, () => {
       const frames = to.arriving.shift()
       if (this.dead || frames === undefined) return
-      world.note(frames.length + (frames[0]?.[1] ?? 0) * 31 + to.self.id)
+      world.note(frames.length + (frames[0]?.[0] ?? 0) * 31 + to.self.id)
       to.deliver(frames)
     })
   }

@@ -37,10 +37,7 @@ function stage({ links = true, webRtc = true } = {}) {
     const connection = connections.open(initiator, [], events, { peer: bob, attempt: number })
     return { connection, number, signals, closed, isWebRtc: () => made.length > before, ends: () => ends }
   }
-  const pass = (
-    ms: number,
-    dialBeside: () => void = () => expect.unreachable('these members allow no second connection'),
-  ): void => {
+  const pass = (ms: number, dialBeside: () => void = () => expect.unreachable('no fallback is due')): void => {
     now += ms
     connections.ticked(dialBeside)
   }
@@ -52,8 +49,9 @@ test('where WebRTC finds no path, the next attempt goes through a server, withou
   const { connections, attempt, made, pass } = stage()
   const first = attempt(true)
   first.connection.signal(answer)
-  pass(9999)
-  expect([first.isWebRtc(), first.closed]).toEqual([true, []])
+  const dialBeside = vi.fn()
+  pass(9999, dialBeside)
+  expect([first.isWebRtc(), first.closed, dialBeside.mock.calls]).toEqual([true, [], [[bob]]])
   pass(1)
   pass(1)
   expect(first.closed).toEqual([['no path was found in time', true]])
@@ -114,7 +112,8 @@ test('if the server does not help either, WebRTC is tried again, and then its fa
   // Now there is no other way left, so it has as much time as the mesh gives it.
   const late = attempt(true)
   late.connection.signal(answer)
-  pass(15_000)
+  pass(1000, vi.fn())
+  pass(14_000)
   expect([late.isWebRtc(), late.closed]).toEqual([true, []])
   late.connection.close()
   expect(fail()).toEqual([[FAILED, true]])

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
-import { forWire, parseSignal } from '../../../src/signaling/parse-signal.ts'
+import { parseSignal } from '../../../src/signaling/parse-signal.ts'
 import type { Signal } from '../../../src/signaling/signal.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 
@@ -30,13 +30,10 @@ describe('parseSignal', () => {
     expect(parseSignal(JSON.parse(JSON.stringify(signal)))).toEqual(signal)
   })
 
-  it('accepts the description of an end that comes through a server, which travels as a candidate', () => {
+  it('accepts the description of an end that comes through a server', () => {
     const signal: Signal = { ...head, kind: 'signal', to, attempt: 5, data: { type: 'socket', sdp: 'a=link:1' } }
-    const sent = forWire(signal)
-    expect(sent).toMatchObject({ data: { type: 'candidate', candidate: { candidate: expect.any(String) } } })
-    expect(parseSignal(JSON.parse(JSON.stringify(sent)))).toEqual(signal)
-    expect(parseSignal(signal)).toBeNull()
-    for (const other of GOOD) expect(forWire(other)).toBe(other)
+    expect(parseSignal(JSON.parse(JSON.stringify(signal)))).toEqual(signal)
+    expect(parseSignal({ ...signal, data: { type: 'socket' } })).toBeNull()
   })
 
   it('accepts the known roles of a member, and no others', () => {
