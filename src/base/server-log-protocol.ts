@@ -8,6 +8,9 @@
  * server sends a block as its eight-byte number and its content, and everything else as JSON.
  */
 
+/** The version of this protocol. It is independent of `VERSION`, which servers need not share. */
+export const LOG_PROTOCOL = 2
+
 /**
  * Requests the blocks from this number on. Content: optionally a fingerprint of the page's browser,
  * by which the server notices that several browsers use the log.
@@ -20,8 +23,6 @@ export const APPEND = 1
  * (see `TAG_BYTES`) of the block before it.
  */
 export const HOLD = 16
-
-// A page sends the following only to a server that has announced version 2.
 
 /**
  * Requests the blocks just before this number. Content: the approximate number of bytes wanted, in
@@ -48,7 +49,7 @@ export const FLAGS = {
   ends: 8,
   /**
    * A *record*, one write of the replica, can span several blocks. This flag means that it
-   * continues in the next block. Servers of version 1 ignore it.
+   * continues in the next block.
    */
   continues: 32,
 } as const
@@ -99,22 +100,22 @@ export interface LogSummary {
   /** The size of the snapshot, and of the whole log, in bytes. */
   readonly snapshot: number
   readonly bytes: number
-  /** The protocol version. Servers of version 1 omit this field and all fields below it. */
-  readonly version?: number
+  /** The server's `LOG_PROTOCOL`. */
+  readonly version: number
   /**
    * The blocks before this number are an uploaded snapshot. If no snapshot was uploaded, this
    * equals `first`.
    */
-  readonly boundary?: number
+  readonly boundary: number
   /**
    * The oldest block that `READ_BACK` can return. It may be a block that the snapshot has already
    * replaced.
    */
-  readonly oldest?: number
+  readonly oldest: number
   /** The ensemble's quota, and the largest snapshot for which the server has room now, in bytes. */
-  readonly quota?: number
-  readonly room?: number
-  /** The random id of the server's storage. Older servers leave it out. */
+  readonly quota: number
+  readonly room: number
+  /** The random id of the server's storage, if it has one. */
   readonly store?: string
 }
 
@@ -126,7 +127,7 @@ export interface LogStatus {
   readonly others?: true
   /** A block is damaged, so a page that has the data should write a snapshot. */
   readonly damaged?: true
-  /** The size of the log. Version 1 leaves it out. */
+  /** The size of the log. */
   readonly bytes?: number
 }
 
@@ -134,7 +135,7 @@ export interface LogStatus {
 export interface Stored {
   /**
    * For how many milliseconds the write lease was unused before this connection took it. It is
-   * omitted if the server does not know that, and by servers of release 0.8 or older.
+   * omitted if the server does not know that.
    */
   readonly idle?: number | undefined
 }

@@ -42,6 +42,6 @@ export class LogRoom {
   async #ask(url: string): Promise<number> {
     const log = await this.#parts.open(url, AbortSignal.timeout(ANSWER_MS))
     log.close()
-    return log.summary.room ?? ASSUMED_QUOTA
+    return log.summary.room
   }
 }

@@ -6,6 +6,7 @@ import {
   APPEND,
   FLAGS,
   HOLD,
+  LOG_PROTOCOL,
   type LogStatus,
   type LogSummary,
   READ,
@@ -102,8 +103,6 @@ export class SealedLog {
   /** The number of the next block, and the tag of the last one. */
   #next: number
   #tag: Uint8Array = NO_TAG
-  /** The size of the log, for a server that does not report it. */
-  #bytes: number
   /** Resolves when all appends queued so far have been sent. */
   #sent: Promise<unknown> = Promise.resolve()
   /** What the server reported when the connection opened. */
@@ -119,7 +118,6 @@ export class SealedLog {
     this.#partBytes = parts.partBytes ?? LIMITS.frameBytesMax
     this.#reader = new LogReader(channel, this.#sealer, summary)
     this.#next = summary.next
-    this.#bytes = summary.bytes
     this.summary = summary
   }
 
@@ -130,6 +128,7 @@ export class SealedLog {
     const channel = new LogChannel(socket, over, now, activity)
     try {
       const summary = await channel.open<LogSummary>(topic, ensemble, parts.next)
+      if (!(summary.version >= LOG_PROTOCOL)) throw new NotKept('outdated')
       const log = new SealedLog(parts, channel, activity, summary)
       if (summary.ensemble === null || (summary.next === 0 && browser === undefined)) return log
       // This read also identifies the browser to the server, so it is sent even if the log is
@@ -154,7 +153,7 @@ export class SealedLog {
 
   /** The size of the log, in bytes. */
   get bytes(): number {
-    return this.status.bytes ?? this.#bytes
+    return this.status.bytes ?? this.summary.bytes
   }
 
   /** The shortest time that an answer has taken, in milliseconds. */
@@ -217,7 +216,6 @@ export class SealedLog {
     this.#activity.download = null
     await this.#inTurn(async () => {
       let latest = (await report?.(0)) ?? 0
-      if (record.snapshot) this.#bytes = 0
       for (const part of partsOf(record, this.#partBytes)) {
         const block = await this.#sealer.seal(this.#next, this.#tag, part)
         const asked = latest
@@ -228,7 +226,6 @@ export class SealedLog {
         })
         this.#next += 1
         this.#tag = block.slice(-TAG_BYTES)
-        this.#bytes += block.length
         await window.add(stored)
       }
     })

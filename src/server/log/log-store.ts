@@ -3,6 +3,7 @@ import { KeeperError } from '../../base/errors.ts'
 import { LIMITS } from '../../base/limits.ts'
 import {
   ANSWER_BYTES,
+  LOG_PROTOCOL,
   type LogSummary,
   type Refusal,
   TAG_BYTES,
@@ -278,7 +279,7 @@ export class LogStore {
       ),
     )
     if (room < whole && room < Math.max(whole * (1 - FULL), bytes / FULL)) this.#planRecount(RECOUNT.urgentMs)
-    return { first, next, snapshot, bytes, version: 2, boundary, oldest: oldestOf(log), quota, room }
+    return { first, next, snapshot, bytes, version: LOG_PROTOCOL, boundary, oldest: oldestOf(log), quota, room }
   }
 
   /**

@@ -1,8 +1,10 @@
+import { once } from 'node:events'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { WebSocket } from 'ws'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
 import { concat, utf8 } from '../../../src/base/bytes.ts'
 import { SealedLog, type SnapshotMark } from '../../../src/member/server-log/sealed-log.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
@@ -55,6 +57,18 @@ const texts = async (log: SealedLog): Promise<string[]> =>
   (await log.read()).map(({ content }) => Buffer.from(concat(content)).toString())
 
 describe('an encrypted log at a signaling server', () => {
+  test('is refused if the server speaks the first version of the protocol', async () => {
+    const old = new WebSocketServer({ host: '127.0.0.1', port: 0 })
+    onTestFinished(() => old.close())
+    const summary = JSON.stringify({ type: 'kept', ensemble, first: 0, next: 0, snapshot: 0, bytes: 0 })
+    old.on('connection', (page) => page.once('message', () => page.send(summary)))
+    await once(old, 'listening')
+    const socket = new WebSocket(`ws://127.0.0.1:${(old.address() as AddressInfo).port}`)
+    const { signal: over } = new AbortController()
+    const opening = SealedLog.open({ socket, key: keys.log, topic: keys.topic, ensemble, over })
+    await expect(opening).rejects.toMatchObject({ reason: 'outdated' })
+  })
+
   test('is read back intact, also after a server restart, and without the name of the ensemble', async () => {
     const log = await open()
     expect([log.summary.next === 0, await log.wholeEnd()]).toEqual([true, null])
