@@ -4,12 +4,8 @@ const KEY: unique symbol = Symbol.for('tabkeeper:serverLogs')
 
 /** What a task worker may ask a replicator. */
 interface ServerLog {
-  /**
-   * Resolves with true if the tree takes less than `TREE_SHARE` of the quota.
-   *
-   * COMPAT(0.8): Its replicators, in the same page or process, lack this.
-   */
-  readonly hasRoom?: () => Promise<boolean>
+  /** Resolves with true if the tree takes less than `TREE_SHARE` of the quota. */
+  readonly hasRoom: () => Promise<boolean>
 }
 
 /** A log needs three times the size of its tree, or it is compacted more often. */

@@ -9,7 +9,7 @@ import { SignalServer } from '../../../src/node/signal/server.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
 import { KeptDevice, RealTime } from './server-log-devices.ts'
 
-const hasRoom = () => Promise.all([...serverLogs].map((log) => log.hasRoom?.()))
+const hasRoom = () => Promise.all([...serverLogs].map((log) => log.hasRoom()))
 
 test.each([
   ['a quota of 6 MB', { keepBytesPerEnsemble: 6_000_000 }, 5, false],
