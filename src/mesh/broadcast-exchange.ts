@@ -22,15 +22,12 @@ export interface BroadcastListener {
 }
 
 /**
- * Links pages of one browser in WebKit, and where the port exchange fails. The pages only agree on
- * the name of a BroadcastChannel, which their workers open. An offer has no answer and no timeout
- * of its own: a busy page accepts it late, and the handshake shows whether it did.
+ * Links pages of one browser, without a network. The pages only agree on the name of a
+ * BroadcastChannel, which their workers open. An offer has no answer and no timeout of its own: a
+ * busy page accepts it late, and the handshake shows whether it did.
  */
 export class BroadcastExchange {
-  /**
-   * The incarnation with which each member of this browser has entered. COMPAT(0.7): A later
-   * incarnation may be a page of a release that has no such links.
-   */
+  /** The latest incarnation with which each member of this browser has entered. */
   readonly #members = new Map<ReplicaId, number>()
   #channel: BroadcastChannel | null = null
   #self: Sender | null = null
@@ -42,16 +39,11 @@ export class BroadcastExchange {
       if (data.kind === 'enter') this.#post({ kind: 'here' })
       if (data.kind === 'offer' && data.to === self.from) listener.offered(data)
       // An evicted page that wakes still answers, after its successor has entered.
-      if (this.hasEntered(data.from, data.incarnation)) return
+      if ((this.#members.get(data.from) ?? -1) >= data.incarnation) return
       this.#members.set(data.from, data.incarnation)
       listener.found(data.from)
     }
     this.#post({ kind: 'enter' })
-  }
-
-  /** True if this incarnation of a member has entered, or a later one. */
-  hasEntered(member: ReplicaId, incarnation: number): boolean {
-    return (this.#members.get(member) ?? -1) >= incarnation
   }
 
   /** Offers a link to this incarnation of a member. Returns its token, or null if that is unknown. */

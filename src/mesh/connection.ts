@@ -33,7 +33,7 @@ export interface MemberLink {
   route?: LinkRoute
   /** The latest round-trip time, in milliseconds. */
   roundTrip?: number
-  /** Null for a link over MessagePorts within one browser, which has no WebRTC connection. */
+  /** Null for a link within one browser, which has no WebRTC connection. */
   fingerprints: Fingerprints | null
   /**
    * True if the data channels were transferred to the replica's worker. False if the browser cannot

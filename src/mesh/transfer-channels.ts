@@ -8,8 +8,8 @@ export type Channels = Required<LinkEnds<RTCDataChannel>> & LaneEnds<RTCDataChan
 
 /**
  * The ends of a connection as the replica's worker gets them. They are the data channels
- * themselves, MessagePorts through which the page relays the channels, or MessagePorts that lead
- * directly to the worker of another tab.
+ * themselves, MessagePorts through which the page relays the channels, or MessagePorts of a link that
+ * a signaling server relays.
  */
 export type WorkerEnds = LinkEnds<RTCDataChannel | MessagePort>
 

@@ -87,8 +87,7 @@ test('a page whose browser cannot transfer channels relays them', async ({ tabs 
   const pages = await tabs(3)
   const [old] = pages as [Page, Page, Page]
   await old.evaluate(() => {
-    // Neither kind of link within a browser reaches this page, so it needs data channels.
-    Object.assign(window, { SharedWorker: undefined })
+    // No link within the browser reaches this page, so it needs data channels.
     window.BroadcastChannel = class extends BroadcastChannel {
       constructor(name: string) {
         super(name.replace('tabkeeper-links:', 'apart:'))

@@ -12,8 +12,8 @@ const [TOKEN = '', CONNECTION = '', PAGES = '', HOT = ''] = blocksOf(
   4,
 )
 
-test('tabs without SharedWorker and WebRTC renew a token once, while another one closes', async ({ context, tabs }) => {
-  await context.addInitScript('delete window.SharedWorker; delete window.RTCPeerConnection')
+test('tabs without WebRTC renew a token once, while another one closes', async ({ context, tabs }) => {
+  await context.addInitScript('delete window.RTCPeerConnection')
   const [idle, ...pages] = (await tabs(3)) as [Page, Page, Page]
   await open(idle, 'app')
   await idle.evaluate(async () => {

@@ -7,16 +7,7 @@ import type { CompatData, Identifier, SimpleSupportStatement } from '@mdn/browse
 import { parseAst } from 'rolldown/parseAst'
 
 /** What pages and their Workers load. What these import is looked at, too. */
-const ENTRIES = [
-  'index.js',
-  'react.js',
-  'stores.js',
-  'inspector.js',
-  'testing.js',
-  'worker.js',
-  'timers.js',
-  'exchange.js',
-]
+const ENTRIES = ['index.js', 'react.js', 'stores.js', 'inspector.js', 'testing.js', 'worker.js', 'timers.js']
 
 /** What some browser lacks, and why it may be used all the same. */
 const GUARDED: Readonly<Record<string, string>> = {

@@ -3,7 +3,7 @@ import { checkPlatform } from '../../../src/keeper/platform.ts'
 
 beforeEach(() => {
   vi.stubGlobal('document', {})
-  for (const name of ['Worker', 'SharedWorker', 'BroadcastChannel', 'MessageChannel']) vi.stubGlobal(name, class {})
+  for (const name of ['Worker', 'BroadcastChannel', 'MessageChannel']) vi.stubGlobal(name, class {})
   vi.stubGlobal('indexedDB', { databases: () => undefined })
   vi.stubGlobal('navigator', { locks: {} })
   vi.stubGlobal('RTCPeerConnection', undefined)
@@ -14,15 +14,7 @@ test('tabs of one browser need no WebRTC', () => {
   expect(() => checkPlatform('member')).not.toThrow()
 })
 
-test('tabs of one browser need no SharedWorker either', () => {
-  vi.stubGlobal('SharedWorker', undefined)
-  // As in a browser that has no such name at all.
-  Reflect.deleteProperty(globalThis, 'SharedWorker')
-  expect(() => checkPlatform('member')).not.toThrow()
-})
-
-test('with signaling servers, no role needs WebRTC or a SharedWorker', () => {
-  Reflect.deleteProperty(globalThis, 'SharedWorker')
+test('with signaling servers, no role needs WebRTC', () => {
   for (const role of ['member', 'client'] as const)
     for (const signaling of [['ws://127.0.0.1'], () => []])
       expect(() => checkPlatform(role, { signaling })).not.toThrow()

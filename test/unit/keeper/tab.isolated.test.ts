@@ -42,14 +42,6 @@ function pageOf(
     clients: { topic: 'clients', signaling: new PlainSignaling(medium) },
     mismatchTopic: 'mismatches',
     openMedium: () => medium,
-    exchange: {
-      onoffer: null,
-      enter: async () => undefined,
-      offer: async () => 'unknown',
-      prepareFor: async () => false,
-      ticked() {},
-      close() {},
-    },
     iceServers,
     end: () => undefined,
   }
@@ -133,7 +125,8 @@ test('a page announces its session only after it has joined', async () => {
   const entered = new Promise<void>((resolve) => {
     enter = resolve
   })
-  Object.assign(setup.exchange ?? {}, { enter: () => entered })
+  const join = setup.signaling.join.bind(setup.signaling)
+  setup.signaling.join = (...given) => entered.then(() => join(...given))
   vi.stubGlobal('navigator', { locks: { request: (_: string, __: unknown, hold: () => Promise<void>) => hold() } })
   void tab.join()
   const holding = tab.holdSession('0'.repeat(16))

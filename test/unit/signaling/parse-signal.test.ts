@@ -55,14 +55,6 @@ describe('parseSignal', () => {
     expect(parseSignal({ ...routine, routine: 'yes' })).toEqual({ ...head, kind: 'announce' })
   })
 
-  it('keeps whether the sender links by BroadcastChannel', () => {
-    const announce: Signal = { ...head, kind: 'announce', stands: 'votes' }
-    for (const signal of [announce, { ...announce, kind: 'here', to }]) {
-      expect(parseSignal({ ...signal, broadcasts: true })).toEqual({ ...signal, broadcasts: true })
-      expect(parseSignal({ ...signal, broadcasts: 'yes' })).toEqual(signal)
-    }
-  })
-
   it('drops unknown fields', () => {
     expect(parseSignal({ ...head, kind: 'bye', extra: 1 })).toEqual({ ...head, kind: 'bye' })
   })
