@@ -89,7 +89,7 @@ test('a log of a later format is left as it is, and the page is told to reload',
     return { told, untouched: before === (await content()) }
   })
   expect(outcome).toEqual({
-    told: expect.stringMatching(/^UpdateNeeded: .*format 99, this version knows 2/),
+    told: expect.stringMatching(/^UpdateNeeded: The data needs a newer release \(version 99, .*Reload/),
     untouched: true,
   })
 })
