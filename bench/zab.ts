@@ -54,7 +54,7 @@ class Bench {
     for (const peer of ids) {
       for (const other of ids) {
         if (peer === other) continue
-        const about = { incarnation: 1, browser: `b${other}`, format: 1 }
+        const about = { incarnation: 1, browser: `b${other}` }
         this.#give(peer, { kind: 'linkOpened', peer: other, link: 1 as LinkId, about })
       }
     }

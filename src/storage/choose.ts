@@ -4,14 +4,15 @@
 //
 // To *claim* a log is to take ownership of it. A *fork* is a new ensemble that starts with another
 // one's data. The *journal* is a file with the newest entries, which are not in IndexedDB yet.
+
 import type { IDBPDatabase } from 'idb'
+import { VERSION } from '../base/build.ts'
 import { owned } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { oneAtATime, transact } from '../base/transactions.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
-import { HIGHEST_FORMAT } from '../zab/membership.ts'
 import type { ClaimOptions } from './claim.ts'
 import { withTail } from './journal.ts'
 import { answered, type JournalFiles, OPFS } from './journal-files.ts'
@@ -94,7 +95,7 @@ type SurveyOptions = Pick<ClaimOptions, 'votersOf' | 'demandReadable' | 'isUnuse
 type Summary = Omit<IdentityCandidate, 'local' | 'release'>
 
 /** The key of a log's summary in its store `state`. Only a reader of the same format trusts it. */
-const SUMMARY_KEY = `summary ${HIGHEST_FORMAT}`
+const SUMMARY_KEY = `summary ${VERSION}`
 
 /**
  * Summarizes the logs whose locks this worker holds, all concurrently. Returns the candidates

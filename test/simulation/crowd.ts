@@ -9,7 +9,6 @@ import { bootstrapLog } from '../../src/replica/bootstrap.ts'
 import { Replica } from '../../src/replica/replica.ts'
 import { Server } from '../../src/sessions/server.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
-import { HIGHEST_FORMAT } from '../../src/zab/membership.ts'
 import { MemoryDisk, MemoryTxnLog } from '../fixtures/memory-txn-log.ts'
 import { Network, type Station } from './network.ts'
 import { World } from './world.ts'
@@ -100,7 +99,7 @@ export class Member implements Station {
     this.#crowd = crowd
     this.id = id
     const browser = `b${id}`
-    this.about = { incarnation: 1, browser, format: HIGHEST_FORMAT }
+    this.about = { incarnation: 1, browser }
     const { world } = crowd
     const random = world.random('mesh')
     this.dialing = new Dialing(id, () => random.uint() / 2 ** 32)

@@ -239,5 +239,5 @@ const opened = (peer: ReplicaId, link: LinkId): Fact => ({
   kind: 'linkOpened',
   peer,
   link,
-  about: { incarnation: 1, browser: 'one', format: 1 },
+  about: { incarnation: 1, browser: 'one' },
 })

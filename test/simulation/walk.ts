@@ -206,7 +206,7 @@ export class Walk {
       [a, b],
       [b, a],
     ] as const) {
-      const about = { incarnation: 1, browser: SAME_BROWSER, format: 1 }
+      const about = { incarnation: 1, browser: SAME_BROWSER }
       this.#step(this.#walker(from), { kind: 'linkOpened', peer: to, link, about })
     }
   }

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
+import { VERSION } from '../../base/build.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { Zxid } from '../../base/zxid.ts'
 import { makeFirstLog } from '../../replica/service/first-log.ts'
 import { Server } from '../../sessions/server.ts'
 import { EMPTY_STATE } from '../../storage/schema.ts'
-import { encodeFormat, HIGHEST_FORMAT } from '../../zab/membership.ts'
+import { encodeFormat } from '../../zab/membership.ts'
 import { encodeChunk, encodeIdentity, encodeState } from './records.ts'
 import { chunkKey, IDENTITY, LevelStore, STATE } from './store.ts'
 
@@ -42,7 +43,7 @@ export async function writeCopy(
       currentEpoch: 0,
       base: zxid,
       // The tree may hold data of any format that this program knows.
-      baseConfig: { zxid, kind: 'format', bytes: encodeFormat(HIGHEST_FORMAT) },
+      baseConfig: { zxid, kind: 'format', bytes: encodeFormat(VERSION) },
       snapshot: [...chunks],
       entries: [],
       // The parent remembers nothing about other voters, and is not barred from voting.

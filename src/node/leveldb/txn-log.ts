@@ -1,8 +1,10 @@
 // The transaction log (`TxnLog`) of a replica in Node, stored in LevelDB. To
 // write to a log, a replica first *claims* it. Each claim raises the log's *incarnation* number,
 // which fences off earlier writers. `store.inTurn` runs its callbacks one at a time.
+
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { VERSION } from '../../base/build.ts'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
@@ -12,7 +14,6 @@ import type { Layout, Step } from '../../storage/layout.ts'
 import type { DemandReadable, Recovered, TxnLog } from '../../storage/txn-log.ts'
 import type { Entry } from '../../zab/entry.ts'
 import { demandReadable } from '../../zab/format.ts'
-import { HIGHEST_FORMAT } from '../../zab/membership.ts'
 import { encodeChunk, encodeLineage, encodeState } from './records.ts'
 import { claim, createLog, holdsReplica, knowsSecret } from './recover.ts'
 import { wasCopied } from './restore-detection.ts'
@@ -74,7 +75,7 @@ export async function openLevelLog(
  * this version knows. `recovered.copied` means that it may be stale, as after a restore.
  */
 export async function claimReadableLog(store: LevelStore): Promise<OpenLog> {
-  const { log, recovered } = await claimLevelLog(store, (kept) => demandReadable(kept, HIGHEST_FORMAT))
+  const { log, recovered } = await claimLevelLog(store, (kept) => demandReadable(kept, VERSION))
   return { log, recovered: (await wasCopied(store)) ? { ...recovered, copied: true } : recovered }
 }
 

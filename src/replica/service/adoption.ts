@@ -357,7 +357,7 @@ export class Adoption {
   async #adoptIfFree(id: ReplicaId): Promise<void> {
     const { hello, main } = this.#parts
     if (this.#closed || id === hello.replica || this.#adopted.has(id)) return
-    // A link within this browser does not prove that its tab is alive, because a MessagePort
+    // A link within this browser does not prove that its tab is alive, because a BroadcastChannel
     // reports no crash. The replica's lock decides.
     const link = main.peer.links.get(id)
     if (link !== undefined && link.about.browser !== hello.browser) return

@@ -152,7 +152,7 @@ export class World {
   #end(peer: Tab, talk: ByteChannel): IntroducingLink {
     const id = ++this.#links as LinkId
     const further = { talk }
-    const about = { incarnation: 1, browser: '', format: 1 }
+    const about = { incarnation: 1, browser: '' }
     return { id, peer: peer.id, about, further, sent: 0, received: 0, onclose: null } as never
   }
 

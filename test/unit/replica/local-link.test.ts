@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { localLink } from '../../../src/replica/links/local-link.ts'
 
-const end = (id: number) => ({ id: id as ReplicaId, about: { incarnation: 1, browser: 'one', format: 2 } })
+const end = (id: number) => ({ id: id as ReplicaId, about: { incarnation: 1, browser: 'one' } })
 
 test('messages sent before a link within a worker closes arrive first, and the closer receives no more', async () => {
   const [a, b] = localLink(end(1), end(2), [1 as LinkId, 2 as LinkId])

@@ -64,7 +64,7 @@ export class Subject {
     this.peer = makePeer(options(over), from, 0)
     this.tell({ kind: 'ticked', now: 0 })
     for (const id of [1, 3, 9]) {
-      const about = { incarnation: 1, browser: `b${id}`, format: 1 }
+      const about = { incarnation: 1, browser: `b${id}` }
       this.tell({ kind: 'linkOpened', peer: r(id), link: id as LinkId, about })
     }
   }
