@@ -1,10 +1,11 @@
 // Parts of `Keeper.recover`, which *forks* an ensemble that has permanently lost its quorum: it
 // creates a new ensemble from this browser's data.
+
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
+import { wait } from '../../base/wait.ts'
 import { refuse } from '../../client/arguments.ts'
 import { attempt } from '../../signaling/uncaught.ts'
-import { wait } from '../../tab/page/clock.ts'
 import type { Backend, TabListener } from '../backend.ts'
 import type { Entered } from '../joining/ensemble-finder.ts'
 import type { CheckedOptions } from '../options.ts'

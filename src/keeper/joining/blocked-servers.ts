@@ -1,10 +1,10 @@
 // Diagnoses why a page cannot reach a server or other browsers, for the messages of notices.
 
 import { swallow } from '../../base/debug.ts'
+import { wait } from '../../base/wait.ts'
 import { hasWebRtc, NO_WEBRTC } from '../../mesh/connection.ts'
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
-import { wait } from '../../tab/page/clock.ts'
 import { reportPermission } from './private-network.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { swallow } from '../../base/debug.ts'
-import { wait } from '../../tab/page/clock.ts'
+import { wait } from '../../base/wait.ts'
 import type { Servers } from './blocked-servers.ts'
 
 // Detects that the browser's "Local network access" permission blocks a connection to a server. The

@@ -11,5 +11,3 @@ export const pageClock: Clock = {
     return () => clearTimeout(timer)
   },
 }
-
-export const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))

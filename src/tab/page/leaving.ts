@@ -1,3 +1,5 @@
+import { wait } from '../../base/wait.ts'
+
 /**
  * If the page still exists this many milliseconds after a navigation began, the navigation counts
  * as cancelled: the URL was a download, or the user chose to stay. A slow server may take nearly as
@@ -16,7 +18,7 @@ const STAYS_AFTER = 15_000
 export function watchLeaving(signal: AbortSignal): () => Promise<void> | null {
   let staying: Promise<void> | null = null
   const leave = (): void => {
-    const stays = new Promise<void>((resolve) => setTimeout(resolve, STAYS_AFTER))
+    const stays = wait(STAYS_AFTER)
     staying = stays
     void stays.then(() => {
       if (staying === stays) staying = null
