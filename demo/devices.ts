@@ -1,5 +1,5 @@
 import { type DoneBy, KeeperError } from '../src/index.ts'
-import { h, plural } from './dom.ts'
+import { h, plural, wait } from './dom.ts'
 import type { MemberSession } from './own-member.ts'
 import type { Roster } from './roster.ts'
 import { QUEUE } from './tiles.ts'
@@ -43,7 +43,7 @@ export class DevicesPanel {
         const guests = await keeper.queue(QUEUE).guests()
         this.#guests = guests.flatMap(({ id, ended }) => (ended === null ? [id] : []))
         if (String(before) !== String(this.#guests)) changed(this.#guests.some((one) => !before.includes(one)))
-        await new Promise((resolve) => setTimeout(resolve, GUESTS_EVERY))
+        await wait(GUESTS_EVERY)
       }
     } catch (error) {
       // The session has ended. The next one calls this method again.

@@ -51,3 +51,5 @@ export const listed = (words: readonly string[]): string =>
 export const plural = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`
 
 export const saying = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+
+export const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))

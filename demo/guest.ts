@@ -1,5 +1,7 @@
+import { KeeperError } from '../src/index.ts'
 import { Calculator, DEVICE_THREADS } from './calculator.ts'
 import { byId, plural, saying } from './dom.ts'
+import { showUpdate } from './failure.ts'
 import { GUEST } from './names.ts'
 import { signaling } from './open-keeper.ts'
 import { volunteer } from './work.ts'
@@ -27,6 +29,7 @@ export async function runGuest(): Promise<void> {
     const ending = await guest.ended.finally(() => clearInterval(timer))
     status.textContent = `${ENDINGS[ending]} ${painted()}`
   } catch (error) {
+    if (error instanceof KeeperError && error.code === 'UpdateNeeded') return showUpdate(error)
     status.textContent = 'This link does not work.'
     notice.textContent = saying(error)
   } finally {

@@ -1,6 +1,6 @@
 import type { DoneBy } from '../src/index.ts'
 import type { Canvas } from './canvas.ts'
-import { byId, setText } from './dom.ts'
+import { byId, setText, wait } from './dom.ts'
 import type { Gossip } from './gossip.ts'
 import { TILES } from './mandelbrot.ts'
 import { hexOf, letter } from './names.ts'
@@ -20,8 +20,6 @@ interface JobListener {
   changed(): void
   ended(end: JobEnd): void
 }
-
-const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 50))
 
 /** The job's panel: the picture, its progress and its time. */
 export class JobPanel implements RunListener {
@@ -75,13 +73,13 @@ export class JobPanel implements RunListener {
   /** Resolves once this page shows `count` tiles of this run, or after five seconds. */
   async reach(run: string, count: number): Promise<void> {
     const isThere = (): boolean => this.#run?.id === run && this.#done.size >= count
-    for (const deadline = Date.now() + 5000; !isThere() && Date.now() < deadline; ) await pause()
+    for (const deadline = Date.now() + 5000; !isThere() && Date.now() < deadline; ) await wait(50)
   }
 
   /** Resolves with the seconds that this run took, or with null if another run replaces it. */
   async timeOf(run: string): Promise<number | null> {
     await this.reach(run, 0)
-    while (this.#run?.id === run && !this.complete) await pause()
+    while (this.#run?.id === run && !this.complete) await wait(50)
     return this.#run?.id === run ? this.#seconds() : null
   }
 

@@ -1,4 +1,4 @@
-import { KeeperError } from '../src/index.ts'
+import { KeeperError, textOf } from '../src/index.ts'
 import type { MemberSession } from './own-member.ts'
 
 /** The node that names the replica to kill, so that members in other browsers hear of it. */
@@ -18,7 +18,7 @@ export async function followKills({ keeper, signal }: MemberSession, kill: (repl
     for await (const { type } of await keeper.watch(KILL, { signal })) {
       if (type !== 'NodeDataChanged') continue
       const { data } = await keeper.getData(KILL)
-      kill(Number(new TextDecoder().decode(data ?? undefined)))
+      kill(Number(textOf(data)))
     }
   } catch (error) {
     if (!(error instanceof KeeperError)) throw error

@@ -1,4 +1,4 @@
-import { type Keeper, KeeperError, type ReplicaId } from '../src/index.ts'
+import { jsonOf, type Keeper, KeeperError, type ReplicaId } from '../src/index.ts'
 
 export const NAMES_PATH = '/demo/names'
 
@@ -40,7 +40,7 @@ export async function claimName(keeper: Keeper, replica: ReplicaId): Promise<num
 /** Visitors can edit the tree. A value that is not a list of numbers counts as an empty list. */
 export function readNames(data: Uint8Array | null): readonly number[] {
   try {
-    const list: unknown = JSON.parse(new TextDecoder().decode(data ?? undefined))
+    const list: unknown = jsonOf(data)
     return Array.isArray(list) && list.every((one) => typeof one === 'number') ? list : []
   } catch {
     return []

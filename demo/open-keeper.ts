@@ -1,3 +1,4 @@
+import { hexToBytes } from '@noble/hashes/utils.js'
 import { Keeper, type KeeperOpenOptions } from '../src/index.ts'
 
 const asked = new URLSearchParams(location.search)
@@ -62,7 +63,7 @@ async function ownEnsemble(): Promise<OwnEnsemble> {
     localStorage.setItem(KEY, text)
     const [ensemble = '', hex = ''] = text.split(' ')
     // A few bytes, because the secret is part of the QR code.
-    const secret = Uint8Array.from(hex.match(/../g) ?? [], (byte) => Number.parseInt(byte, 16))
+    const secret = hexToBytes(hex)
     return { ensemble, secret, isNew: kept === null }
   }
   // Without Web Locks, `Keeper.open` refuses and says so.

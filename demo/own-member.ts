@@ -1,5 +1,6 @@
 import { type Keeper, KeeperError, type KeeperEvents } from '../src/index.ts'
 import { Calculator, DEVICE_THREADS } from './calculator.ts'
+import { wait } from './dom.ts'
 import type { GossipChannel } from './gossip.ts'
 import { claimName } from './names.ts'
 import { invited, isPhone, openKeeper } from './open-keeper.ts'
@@ -84,7 +85,7 @@ export class OwnMember {
       }
       this.#session = null
       this.#listener.lost?.(REJOIN_AFTER)
-      await new Promise((resolve) => setTimeout(resolve, REJOIN_AFTER))
+      await wait(REJOIN_AFTER)
     }
   }
 
@@ -128,6 +129,8 @@ export class OwnMember {
       this.#listener.opened?.(session)
       await registered
       if (keeper.state !== 'lost' && keeper.state !== 'closed') await ended
+      const outdated = keeper.notices.find(({ code }) => code === 'UpdateNeeded')
+      if (outdated !== undefined) throw new KeeperError('UpdateNeeded', outdated.message)
     } finally {
       over.abort()
       calculator.terminate()

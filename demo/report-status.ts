@@ -79,8 +79,7 @@ export function reportStatus(
   gossip.listen((message) => {
     if (message.kind !== 'status' || last === null) return
     const { ensemble, stored, leader } = message.status
-    // COMPAT(0.7): Its open tabs do not report the end of their logs.
-    if (ensemble !== last.ensemble || stored === undefined || compareZxids(stored, last.stored) <= 0) return
+    if (ensemble !== last.ensemble || compareZxids(stored, last.stored) <= 0) return
     // The leader always answers, because pages hold back a report that is ahead of the leader's.
     if (leader === last.replica || performance.now() - lastAt > BUSY_INTERVAL / 2) void report()
   }, signal)

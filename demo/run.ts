@@ -1,4 +1,4 @@
-import { type Job, type JobResult, type Keeper, KeeperError, type Labels, TaskError } from '../src/index.ts'
+import { type Job, type JobResult, jsonOf, type Keeper, KeeperError, type Labels, TaskError } from '../src/index.ts'
 import type { MemberSession } from './own-member.ts'
 import { type Jobs, type Picture, QUEUE, type Tile } from './tiles.ts'
 import { follow, start } from './work.ts'
@@ -58,7 +58,7 @@ async function replaceRun(keeper: Keeper, what: Omit<Picture, 'run'>, requires: 
 async function currentRun(keeper: Keeper): Promise<{ readonly run: Run; readonly job: Job<Tile> } | null> {
   try {
     const { data } = await keeper.getData(RUN)
-    const run: Run = Object(JSON.parse(new TextDecoder().decode(data ?? undefined)))
+    const run: Run = Object(jsonOf(data))
     if (typeof run.id !== 'string' || typeof run.job !== 'string') return null
     const job = await keeper.queue<Jobs>(QUEUE).job(run.job)
     return job === null ? null : { run, job }

@@ -1,6 +1,7 @@
 // Lays out one board.
 import { useEffect, useState } from 'react'
 import { useKeeperState, useValue } from 'tabkeeper/react'
+import { offerReload } from '../common/reload.ts'
 import { Boards } from './boards.tsx'
 import { Columns } from './cards.tsx'
 import { Editor } from './editor.tsx'
@@ -10,6 +11,8 @@ import { Report } from './report.tsx'
 
 export function Board({ name }: { readonly name: string }) {
   const { keeper, state, notice, error } = useKeeperState()
+  useEffect(() => offerReload(error ?? notice), [error, notice])
+  const isOutdated = notice?.code === 'UpdateNeeded'
   const [title, setTitle, titleStatus] = useValue('/title', '')
   const [me, rename] = useMe()
   // The card whose editor is open, and whether this page has its lock.
@@ -37,11 +40,13 @@ export function Board({ name }: { readonly name: string }) {
               onChange={({ target }) => setTitle(target.value)}
             />
           </h1>
-          <p role="status">{error === null && state !== 'connected' && (notice?.message ?? 'Connecting…')}</p>
-          {keeper && <Invite keeper={keeper} />}
+          <p role="status">
+            {error === null && !isOutdated && state !== 'connected' && (notice?.message ?? 'Connecting…')}
+          </p>
+          {keeper && !isOutdated && <Invite keeper={keeper} />}
         </header>
         <p role="alert">{(error ?? titleStatus.error)?.message}</p>
-        {keeper && (
+        {keeper && !isOutdated && (
           <div className="layout">
             <Columns keeper={keeper} editorOf={editorOf} open={setOpened} />
             <aside>

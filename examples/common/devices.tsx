@@ -23,7 +23,7 @@ interface Device {
 
 /**
  * Returns whether the signaling server has the vote, which it gets with the first invitation.
- * COMPAT(0.8): its groups do not record their invitations.
+ * STORED(0.8): its groups do not record their invitations.
  */
 function useVotesAtServer(keeper: Keeper): boolean {
   const [votes, setVotes] = useState(false)

@@ -1,5 +1,5 @@
 // Opens the user's group of devices and shows a tool in it. A volunteer's page only works.
-import { type ComponentType, StrictMode } from 'react'
+import { type ComponentType, StrictMode, useEffect } from 'react'
 import { createRoot } from 'react-dom/client'
 import { Keeper, KeeperError } from 'tabkeeper'
 import { KeeperProvider, useKeeperState, useWorkFor } from 'tabkeeper/react'
@@ -7,6 +7,7 @@ import { Action } from './action.tsx'
 import { deviceName } from './devices.tsx'
 import { useFitness } from './fitness.ts'
 import { RecoveryFailure, RecoveryOffer, recover, takeRecoveryRequest } from './recovery.tsx'
+import { offerReload } from './reload.ts'
 import { count, NOTICES } from './status.ts'
 import { type Tool, ToolContext, useTool } from './tool.ts'
 
@@ -15,6 +16,8 @@ type Content = ComponentType<{ keeper: Keeper }>
 function Member({ Content }: { Content: Content }) {
   const { words } = useTool()
   const { keeper, notice, error } = useKeeperState()
+  useEffect(() => offerReload(error ?? notice), [error, notice])
+  if (notice?.code === 'UpdateNeeded') return <p className="card">Reload this page to see your {words.files}.</p>
   const ensemble = error instanceof KeeperError && error.code === 'WrongSecret' && error.ensemble
   if (ensemble)
     return (
@@ -39,6 +42,7 @@ function Volunteer() {
   const options = { slots, device: deviceName, keepAwake: true }
   const { isFit, problem } = useFitness()
   const { done, ended, notice, error } = useWorkFor(isFit ? location.href : null, startWorker, options)
+  useEffect(() => offerReload(error ?? notice), [error, notice])
   if (problem) return <p role="alert">{problem}</p>
   return (
     <div className="card">

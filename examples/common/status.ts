@@ -67,8 +67,6 @@ export function timeLeft(samples: readonly Sample[], open: number, item: string)
   return `About ${Math.round(seconds / 1800) / 2} hours left`
 }
 
-const RELOAD = 'Reload this page to continue.'
-
 /** The library's messages are written for developers. Other notices need no action by the user. */
 export const NOTICES: Readonly<Record<string, string>> = {
   NoQuorum: 'Waiting for the server or your other devices. Check the connection.',
@@ -78,6 +76,5 @@ export const NOTICES: Readonly<Record<string, string>> = {
   StorageFailed: 'This browser cannot store files. Free some space or allow site data, then reload.',
   ChangeUnfinished: 'Removing your other devices was interrupted. Please try again.',
   Incompatible: 'Reload this page on your other devices.',
-  UpdateNeeded: RELOAD,
-  WorkerFailed: RELOAD,
+  WorkerFailed: 'Reload this page to continue.',
 }

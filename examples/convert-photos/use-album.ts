@@ -3,7 +3,7 @@ import { useEffect, useEffectEvent, useMemo, useState } from 'react'
 import { useJobs, useKeeperState, useValues } from 'tabkeeper/react'
 import { keyOf } from '../common/loaded.ts'
 import { type Listed, type Meta, QUEUE, type Selection, type Shared, skippedIn } from './album.ts'
-import { fromOldSelection, OLD_LIST, type OldSelection } from './compat.ts'
+import { fromOldSelection, OLD_LIST, type OldSelection } from './old-data.ts'
 
 /** Returns the selections of all devices, the oldest first, and the paths of the skipped files. */
 export function useAlbum() {

@@ -1,5 +1,6 @@
 // Each visitor has a note of their own, and shares it with those who get the link.
 import { Keeper } from 'tabkeeper'
+import { offerReload } from '../common/reload.ts'
 import { bindNote } from './note.ts'
 
 const note = document.querySelector('textarea')!
@@ -7,7 +8,10 @@ const link = document.querySelector('input')!
 const say = (text: string) => {
   document.getElementById('status')!.textContent = text
 }
-const onNotice = ({ message }: { message: string }) => say(message)
+function onNotice(notice: { message: string }) {
+  say(notice.message)
+  offerReload(notice)
+}
 const READY = 'What you write here, the other browser shows.'
 
 try {
@@ -30,4 +34,5 @@ try {
   await bindNote(note, keeper.cell('note-updates'), (error) => say(`Not saved: ${error.message}`))
 } catch (error) {
   say(String(error))
+  offerReload(error)
 }

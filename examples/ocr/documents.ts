@@ -2,7 +2,7 @@
 import { JobIncompleteError, type Keeper, type ListedJob, TaskError, type TaskType } from 'tabkeeper'
 import { useJob, useJobs, useTasks, useValues, useWorker } from 'tabkeeper/react'
 import { useTool } from '../common/tool.ts'
-import { deleteOldScan, fromOldScan, OLD_LIST, type OldScan, orOldSource } from './compat.ts'
+import { deleteOldScan, fromOldScan, OLD_LIST, type OldScan, orOldSource } from './old-data.ts'
 import { supplyOriginal } from './original.ts'
 import type { Original, Page, Scan } from './page.ts'
 import type { Source } from './sources.ts'

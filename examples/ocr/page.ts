@@ -11,7 +11,7 @@ export interface Scan {
 /** A job's `shared` value. */
 export interface Original {
   readonly pdf: File | null
-  /** The file name of each page, unless the document is a PDF. COMPAT(0.7): its jobs lack this. */
+  /** The file name of each page, unless the document is a PDF. STORED(0.7): its jobs lack this. */
   readonly photos?: readonly string[]
 }
 
@@ -26,7 +26,7 @@ export interface Picture {
 /** A page that was read. The picture of a PDF's page is only a preview. */
 export interface Page extends Picture {
   readonly text: string
-  /** Whether the PDF already has text on this page. COMPAT(0.7): its results lack this. */
+  /** Whether the PDF already has text on this page. STORED(0.7): its results lack this. */
   readonly hasOwnText?: boolean
   /** A PDF of one page, with the recognized text invisible at its places in the picture. */
   readonly layer?: Blob

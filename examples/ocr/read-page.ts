@@ -1,5 +1,5 @@
 // Decides how a page of a PDF is read, and what its result contains.
-import { isDoubtful, type Original, type Page } from './page.ts'
+import { isDoubtful, type Page } from './page.ts'
 import type { Pdf } from './pdf.ts'
 import { previewOf } from './picture.ts'
 import type { Recognize } from './tesseract.ts'
@@ -8,14 +8,12 @@ import type { Recognize } from './tesseract.ts'
 const STAMP_LENGTH = 200
 
 /** Resolves with null if the page is damaged and has no text of its own. */
-export async function readPage(pdf: Pdf, number: number, recognize: Recognize, job: Original): Promise<Page | null> {
+export async function readPage(pdf: Pdf, number: number, recognize: Recognize): Promise<Page | null> {
   const text = await pdf.text(number)
   const hasOwnText = text !== ''
   const rendered = await pdf.render(number)
   if (rendered === null || (rendered.isDamaged && !hasOwnText)) return null
   const { picture } = rendered
-  // COMPAT(0.7): its open tabs build the PDFs of their own jobs from whole pictures and layers.
-  if (job.photos === undefined) return { ...(await recognize(picture)), hasOwnText }
   const preview = { ...(await previewOf(picture)), hasOwnText }
   const recognized = text.length < STAMP_LENGTH ? await recognize(picture) : null
   if (recognized === null) return { ...preview, text }

@@ -17,7 +17,7 @@ serveTasks<Tasks>({
     if (typeof page !== 'number') return recognize(await pictureOfPhoto(page))
     const open = () => openPdf(shared.pdf!)
     const pdf = await setup(open, ({ close }) => close(), { key: 'pdf' })
-    const read = await readPage(pdf, page, recognize, shared)
+    const read = await readPage(pdf, page, recognize)
     if (read === null) throw new NonRetryable('is damaged in the PDF file')
     return read
   },

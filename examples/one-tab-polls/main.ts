@@ -1,5 +1,6 @@
 // However many tabs are open, exactly one of them asks the API. All of them show the answer.
 import { Keeper } from 'tabkeeper'
+import { offerReload } from '../common/reload.ts'
 
 interface Answer {
   visitors: number
@@ -10,11 +11,13 @@ const show = (id: string, text: string) => {
 }
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
-const keeper = await Keeper.open({
-  ensemble: 'one-tab-polls',
-  onNotice: ({ message }) => show('status', message),
-}).catch((error) => {
-  show('status', error.message)
+function report(problem: { message: string }) {
+  show('status', problem.message)
+  offerReload(problem)
+}
+
+const keeper = await Keeper.open({ ensemble: 'one-tab-polls', onNotice: report }).catch((error) => {
+  report(error)
   throw error
 })
 show('status', 'Another tab asks the API.')

@@ -3,6 +3,7 @@ import { StrictMode, useEffect, useMemo, useState, useSyncExternalStore } from '
 import { createRoot } from 'react-dom/client'
 import { Keeper } from 'tabkeeper'
 import { KeeperProvider, useKeeperState, useWorker } from 'tabkeeper/react'
+import { offerReload } from '../common/reload.ts'
 import { Action } from './action.tsx'
 import { Editor } from './editor.tsx'
 import { handlersFor, type Outbox, openOutbox } from './outbox.ts'
@@ -64,6 +65,7 @@ function Workspace({ outbox, user }: { outbox: Outbox; user: string }) {
 
 function Account({ user }: { user: string }) {
   const { keeper, notice, error } = useKeeperState()
+  useEffect(() => offerReload(error ?? notice), [error, notice])
   const [outbox, setOutbox] = useState<Outbox>()
   const [failure, setFailure] = useState<Error>()
   useEffect(() => {

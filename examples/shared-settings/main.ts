@@ -1,5 +1,6 @@
 // One settings object for all tabs. It is kept when all of them are closed.
 import { Keeper } from 'tabkeeper'
+import { offerReload } from '../common/reload.ts'
 
 const defaults = { title: 'Shared settings', accent: '#0072b2', size: '18' }
 type Settings = typeof defaults
@@ -22,11 +23,13 @@ function show(settings: Settings) {
 }
 show(defaults)
 
-const keeper = await Keeper.open({
-  ensemble: 'shared-settings',
-  onNotice: ({ message }) => say(message),
-}).catch((error) => {
-  say(error.message)
+function report(problem: { message: string }) {
+  say(problem.message)
+  offerReload(problem)
+}
+
+const keeper = await Keeper.open({ ensemble: 'shared-settings', onNotice: report }).catch((error) => {
+  report(error)
   throw error
 })
 const settings = keeper.cell<Settings>('settings')

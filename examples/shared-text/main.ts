@@ -1,10 +1,14 @@
 // A text in which all open tabs write. It is stored, and so it is there the next time.
 import { Keeper } from 'tabkeeper'
 import * as Y from 'yjs'
+import { offerReload } from '../common/reload.ts'
 import { shareText } from './share-text.ts'
 
 const area = document.querySelector('textarea')!
-const keeper = await Keeper.open({ ensemble: 'shared-text' })
+const keeper = await Keeper.open({ ensemble: 'shared-text', onNotice: offerReload }).catch((error) => {
+  offerReload(error)
+  throw error
+})
 const doc = new Y.Doc()
 const text = doc.getText('text')
 

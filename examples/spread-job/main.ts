@@ -1,6 +1,7 @@
 // Work in forty plain tasks. All open tabs take some; if one closes, others do its tasks. For a job
 // with `queue.map` and a shared value, see convert-photos.
 import { Keeper } from 'tabkeeper'
+import { offerReload } from '../common/reload.ts'
 
 const PART = 200_000
 const bar = document.querySelector('progress')!
@@ -9,11 +10,13 @@ const say = (text: string) => {
   document.getElementById('status')!.textContent = text
 }
 
-const keeper = await Keeper.open({
-  ensemble: 'spread-job',
-  onNotice: ({ message }) => say(message),
-}).catch((error) => {
-  say(error.message)
+function report(problem: { message: string }) {
+  say(problem.message)
+  offerReload(problem)
+}
+
+const keeper = await Keeper.open({ ensemble: 'spread-job', onNotice: report }).catch((error) => {
+  report(error)
   throw error
 })
 const queue = keeper.queue('primes')

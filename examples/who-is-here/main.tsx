@@ -1,7 +1,8 @@
 // A list of the tabs that have this page open. A tab is on it until it closes.
-import { StrictMode, useState } from 'react'
+import { StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { KeeperProvider, useKeeperState, useMembers, useMembership } from 'tabkeeper/react'
+import { offerReload } from '../common/reload.ts'
 
 interface Person {
   name: string
@@ -10,6 +11,7 @@ interface Person {
 function People() {
   const [name, setName] = useState('')
   const { state, notice, error } = useKeeperState()
+  useEffect(() => offerReload(error ?? notice), [error, notice])
   const me = useMembership('people', { name })
   const { members } = useMembers<Person>('people')
 

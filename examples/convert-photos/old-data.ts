@@ -1,4 +1,4 @@
-// COMPAT(0.7): reads what that release of this tool has stored. A new application needs none of it.
+// STORED(0.7): reads what that release of this tool has stored. A new application needs none of it.
 import type { Entry, Listed, Selection, Settings } from './album.ts'
 
 /** Its jobs have no `meta`. Each selection has a node below this one, and a job if it has photos. */

@@ -1,4 +1,4 @@
-// COMPAT(0.7): reads what that release of this tool has stored. A new application needs none of it.
+// STORED(0.7): reads what that release of this tool has stored. A new application needs none of it.
 import type { Keeper } from 'tabkeeper'
 import type { Pages, Scan } from './page.ts'
 import type { Source } from './sources.ts'
@@ -17,7 +17,7 @@ export const fromOldScan = (old: OldScan | undefined, pages: number): Scan & Old
 export const deleteOldScan = (keeper: Keeper, id: string): Promise<unknown> =>
   keeper.delete(`${OLD_LIST}/${id}`).catch((error) => error.code === 'NoNode' || Promise.reject(error))
 
-/** Continues its job for these files, if any. A new job gets an id that its open tabs never use. */
+/** Continues its job for these files, if any. The ids of later jobs have a prefix. */
 export async function orOldSource(queue: { job(id: string): Promise<unknown> }, source: Source): Promise<Source> {
   if (await queue.job(source.id)) return { ...source, original: { pdf: source.original.pdf } }
   return { ...source, id: `scan-${source.id}` }
