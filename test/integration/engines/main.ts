@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import type { Browser } from './browser.ts'
 import { ENGINES, type Engine } from './engines.ts'
 import { Play } from './play.ts'
-import { serveApplication } from './site.ts'
+import { addNextVersion, serveApplication } from './site.ts'
 import { STORIES } from './stories.ts'
 import { Trail, within } from './trail.ts'
 
@@ -69,6 +69,7 @@ const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-engines-'))
 const began = performance.now()
 try {
   const site = await serveApplication(top, folder)
+  await addNextVersion(folder)
   const columns: Map<string, string>[] = []
   for (const engine of engines) columns.push(await playAll(engine, site.url, join(folder, 'profiles')))
   const row = (...cells: readonly string[]): string => `| ${cells.join(' | ')} |`

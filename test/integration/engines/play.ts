@@ -2,10 +2,17 @@ import type { Keeper } from '../../../src/index.ts'
 import type { Browser, Tab } from './browser.ts'
 import { processOf } from './process.ts'
 
+export const LONGER_THAN_A_SESSION_MS = 12_000
+
+/** Throws if the browser breaks the promise. It may return the text for its cell of the table. */
+export type Story = (play: Play) => Promise<string | undefined>
+
 /** A tab with the application. */
 export interface Page {
   /** Runs a function in the page. Its arguments and its result are JSON. */
   do<A extends readonly unknown[], R>(run: (keeper: Keeper, ...args: A) => R, ...args: A): Promise<Awaited<R>>
+  /** Opens the keeper of an unopened page. Resolves with `opened`, or with the error's code. */
+  open(): Promise<string>
   reload(): Promise<void>
   /** Goes to another page of the site. */
   leave(): Promise<void>
@@ -17,6 +24,10 @@ export interface Page {
   sleep(ms: number): Promise<void>
   /** Does the same while `act` runs. */
   sleepDuring<R>(act: () => Promise<R>): Promise<R>
+  /** Only Chromium freezes pages. */
+  readonly canFreeze: boolean
+  /** Freezes the page while `act` runs. In other browsers, the page only gets the events. */
+  freezeDuring<R>(act: () => Promise<R>): Promise<R>
   /** Runs a function in the page like `do`, and kills the tab's process as soon as it has ended. */
   crashAfter<R>(run: (keeper: Keeper) => R): Promise<Awaited<R>>
   /** Resolves with a function that kills the tab's process immediately. */
@@ -78,16 +89,24 @@ export class Play {
     return Promise.all(Array.from({ length: count }, () => this.#open())) as never
   }
 
-  async #open(): Promise<Page> {
+  /** Loads the application with today's library or that of the next version, without its keeper. */
+  unopened(version: 'today' | 'next'): Promise<Page> {
+    const address = new URL(`${this.#address}&unopened=1`)
+    if (version === 'next') address.pathname = '/next.html'
+    return this.#open(address.href)
+  }
+
+  async #open(address = this.#address): Promise<Page> {
     const number = ++this.#opened
     const tab = await this.#browser.tab()
     this.#pages.add(tab)
-    await tab.goto(this.#address)
+    await tab.goto(address)
     const page: Page = {
       do: (run, ...args) =>
         tab.run(inPage(run, args)).catch((cause) => {
           throw new Error(`Page ${number}: ${cause.message}`, { cause })
         }) as never,
+      open: () => tab.run(`openKeeper().then(() => 'opened', (error) => error.code ?? String(error))`) as never,
       async reload() {
         await tab.reload()
         await tab.run('opened')
@@ -102,6 +121,12 @@ export class Play {
         const pid = await processOf(tab)
         process.kill(pid, 'SIGSTOP')
         return act().finally(() => process.kill(pid, 'SIGCONT'))
+      },
+      canFreeze: tab.setLifecycle !== undefined,
+      async freezeDuring(act) {
+        const dispatch = (type: string) => tab.run(`document.dispatchEvent(new Event('${type}'))`)
+        await (tab.setLifecycle?.('frozen') ?? dispatch('freeze'))
+        return act().finally(() => tab.setLifecycle?.('active') ?? dispatch('resume'))
       },
       async crashAfter(run) {
         const crash = await page.prepareCrash()
@@ -145,4 +170,4 @@ export class Play {
 
 /** The compiler calls `__name` to keep the names of functions, and pages do not have it. */
 const inPage = (run: unknown, args: readonly unknown[]): string =>
-  `(globalThis.__name = (named) => named, ${run})(keeper, ...${JSON.stringify(args)})`
+  `(globalThis.__name = (named) => named, ${run})(window.keeper, ...${JSON.stringify(args)})`

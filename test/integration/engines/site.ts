@@ -1,6 +1,7 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { SWITCH_ON } from '../../browser/debug-log.ts'
+import { nextVersionLib } from '../../fixtures/next-version.ts'
 import { buildPackage } from '../../fixtures/prebuilt.ts'
 import { run } from '../package/run.ts'
 import { type Site, serveFolder } from '../package/static-server.ts'
@@ -9,29 +10,31 @@ const LIBRARY = './node_modules/tabkeeper/lib/index.js'
 
 /**
  * An application that opens its keeper when it loads, as applications do. Its address has the
- * ensemble's name, and perhaps a signaling server or a session timeout. `troubles` has all errors
- * that it did not catch.
+ * ensemble's name, and perhaps a signaling server or a session timeout. With `unopened`, it waits
+ * for a call of `openKeeper`. `troubles` has all errors that it did not catch.
  */
-const APPLICATION = `<!doctype html>
+const applicationWith = (library: string): string => `<!doctype html>
 <html lang="en">
   <head>
     <meta charset="utf-8" />
     <link rel="icon" href="data:," />
     <title>An application</title>
-    <script type="importmap">{ "imports": { "tabkeeper": "${LIBRARY}" } }</script>
+    <script type="importmap">{ "imports": { "tabkeeper": "${library}" } }</script>
     <script>
       ${SWITCH_ON}
       window.troubles = []
       addEventListener('error', ({ message, error }) => troubles.push(error?.stack ?? message))
       addEventListener('unhandledrejection', ({ reason }) => troubles.push(reason?.stack ?? String(reason)))
-      const { ensemble, signaling, sessionTimeout } = Object.fromEntries(new URLSearchParams(location.search))
+      const { ensemble, signaling, sessionTimeout, unopened } = Object.fromEntries(new URLSearchParams(location.search))
       const options = { ensemble, ...(signaling && { signaling: [signaling], secret: 'open sesame' }) }
       if (sessionTimeout) options.sessionTimeout = Number(sessionTimeout)
       // WebKit may report a page as loaded before its modules have run, but never before this
       // script.
-      window.opened = import('tabkeeper').then(async ({ Keeper }) => {
+      window.openKeeper = async () => {
+        const { Keeper } = await import('tabkeeper')
         window.keeper = await Keeper.open(options)
-      })
+      }
+      window.opened = unopened ? null : openKeeper()
     </script>
   </head>
   <body></body>
@@ -65,8 +68,14 @@ export async function serveApplication(top: string, folder: string): Promise<Sit
   const installed = join(folder, 'node_modules/tabkeeper')
   mkdirSync(installed, { recursive: true })
   await run('tar', ['-xzf', join(folder, filename), '--strip-components', '1', '-C', installed], folder)
-  writeFileSync(join(folder, 'index.html'), APPLICATION)
+  writeFileSync(join(folder, 'index.html'), applicationWith(LIBRARY))
   writeFileSync(join(folder, 'elsewhere.html'), ELSEWHERE)
   writeFileSync(join(folder, 'jobs.js'), JOBS)
   return await serveFolder(folder)
+}
+
+/** Adds `next.html` to that folder: the same application with the library of the next version. */
+export async function addNextVersion(folder: string): Promise<void> {
+  cpSync(await nextVersionLib(), join(folder, 'next'), { recursive: true })
+  writeFileSync(join(folder, 'next.html'), applicationWith('./next/index.js'))
 }

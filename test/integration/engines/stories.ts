@@ -5,12 +5,8 @@ import { join } from 'node:path'
 import type { Keeper } from '../../../src/index.ts'
 import { SignalServer } from '../../../src/node/index.ts'
 import { ENGINES, type Engine } from './engines.ts'
-import type { Page, Play } from './play.ts'
-
-/** Throws if the browser breaks the promise. It may return the text for its cell of the table. */
-type Story = (play: Play) => Promise<string | undefined>
-
-const LONGER_THAN_A_SESSION_MS = 12_000
+import { LONGER_THAN_A_SESSION_MS, type Page, type Play, type Story } from './play.ts'
+import { VERSION_STORIES } from './versions.ts'
 
 const read = (page: Page, path: string): Promise<string> =>
   page.do(async (keeper, at) => {
@@ -497,4 +493,6 @@ export const STORIES: Readonly<Record<string, Story>> = {
     }
     return 'yes'
   },
+
+  ...VERSION_STORIES,
 }

@@ -51,6 +51,7 @@ export class Trail {
           goto: (url) => this.step(`${title} goes to ${url}`, tab.goto(url)),
           reload: () => this.step(`${title} reloads`, tab.reload()),
           back: () => this.step(`${title} goes back`, tab.back()),
+          setLifecycle: tab.setLifecycle,
           run: (script) => this.step(`${title} runs ${script}`, tab.run(script)),
           close: () => this.step(`${title} closes`, tab.close()),
         }
