@@ -68,10 +68,7 @@ async function play({ work, visitors }: Scene, alone: number): Promise<Played> {
  * interrupted, so one may precede that item's input, the request for its result, and the receipt.
  * `bound` also allows for the second item that a new guest receives before its pace is known.
  */
-export async function compare(
-  scene: Scene,
-  _release?: unknown,
-): Promise<{ alone: Played; together: Played; aim: number; bound: number }> {
+export async function compare(scene: Scene): Promise<{ alone: Played; together: Played; aim: number; bound: number }> {
   const { work, visitors } = scene
   const alone = await play({ work, visitors: [] }, 0)
   const together = await play(scene, alone.took)

@@ -5,8 +5,9 @@
  * modelled.
  */
 import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
+import { Client } from '../../../src/client/client.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
-import type { FileHost } from '../../../src/files/host.ts'
+import { FileHost } from '../../../src/files/host.ts'
 import { FILES } from '../../../src/files/records.ts'
 import type { FileStore } from '../../../src/files/store.ts'
 import { Dialing, type MeshOrder } from '../../../src/mesh/dialing.ts'
@@ -18,14 +19,15 @@ import { Replica } from '../../../src/replica/replica.ts'
 import { nextRecord } from '../../../src/replica/server-log/server-log-sync.ts'
 import { Witness } from '../../../src/replica/server-log/witness.ts'
 import { Server } from '../../../src/sessions/server.ts'
+import { LeadersDispatcher } from '../../../src/task-dispatcher/leaders-dispatcher.ts'
 import { recordOfLease } from '../../../src/task-model/path-owners.ts'
 import type { TaskQueueContext } from '../../../src/tasks/extras.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import { rtcByteChannel } from '../../../src/transport/rtc-byte-channel.ts'
 import { MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { MemoryLocks } from '../../unit/storage/locks.ts'
-import { type Release, TODAY } from '../tasks/releases.ts'
 import { World } from '../world.ts'
 import { Device, dataChannel } from './device.ts'
 import { hashOfZeros, storeOfZeros } from './zero-files.ts'
@@ -42,8 +44,6 @@ export interface DeviceKit {
   /** True for an always-on member in Node. */
   readonly lasting?: boolean
   readonly store?: FileStore
-  /** The release of its queue, dispatcher and file host. The replica is always today's. */
-  readonly release?: Release
 }
 
 export interface PoolShape {
@@ -107,7 +107,6 @@ export class VirtualPool {
 
 export class VirtualTab {
   readonly device: Device
-  readonly release: Release
   state: StateChange | null = null
   readonly #pool: VirtualPool
   readonly #id: ReplicaId
@@ -124,9 +123,8 @@ export class VirtualTab {
     const { world, tabs, shape } = pool
     const id = tabs.push(this) as ReplicaId
     const kit = shape.kits?.[id - 1] ?? {}
-    const { mbit, mbitDown = mbit, lasting = false, store = storeOfZeros(), release = TODAY } = kit
+    const { mbit, mbitDown = mbit, lasting = false, store = storeOfZeros() } = kit
     const device = new Device(world, mbit ?? shape.mbit ?? 1000, mbitDown)
-    this.release = release
     const random = world.random('tabs')
     const now = (): number => world.now
     const wall = (): number => 1_800_000_000_000 + Math.floor(world.now)
@@ -148,14 +146,14 @@ export class VirtualTab {
       clock,
       wallTime: wall,
       nextTurn: soon,
-      extras: release.LOADED_EXTRAS,
+      extras: LOADED_EXTRAS,
       random: (into) => into.set(random.bytes(into.length)),
     }
     this.#dialing = new Dialing(id, () => random.real())
     const log = new MemoryTxnLog(new MemoryDisk(ENSEMBLE, id, id === 1 ? bootstrapLog(ENSEMBLE, id) : []))
     const write = log.write.bind(log)
     log.write = (...batch) => new Promise((resolve) => device.after(DISK_MS, () => resolve(write(...batch))))
-    const dispatcher = new release.LeadersDispatcher(this.#host)
+    const dispatcher = new LeadersDispatcher(this.#host)
     const tick = (): void => this.#carryOut(this.#dialing.ticked(world.now))
     this.#replica = new Replica({
       log,
@@ -179,7 +177,7 @@ export class VirtualTab {
     this.#replica.start()
     every(250, tick)
     const locks = new MemoryLocks()
-    this.#files = new release.FileHost({
+    this.#files = new FileHost({
       ...this.#host,
       store: async () => store,
       browser: `b${id}`,
@@ -206,7 +204,7 @@ export class VirtualTab {
       return near
     }
     const random = (): number => this.#pool.world.random('clients').real()
-    const client = this.release.Client.connect(connect, { clock: this.#host.clock, random, keptByHost: true })
+    const client = Client.connect(connect, { clock: this.#host.clock, random, keptByHost: true })
     return { ...this.#host, client, files: this.#files }
   }
 

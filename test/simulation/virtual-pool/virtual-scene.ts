@@ -2,8 +2,7 @@
 import { setMaxListeners } from 'node:events'
 import { type FileStore, noRoom } from '../../../src/files/store.ts'
 import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
-import type { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { type Release, TODAY } from '../tasks/releases.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { Device } from './device.ts'
 import { timeOnLine } from './photo-job.ts'
 import { addGuests } from './virtual-guests.ts'
@@ -23,7 +22,6 @@ export interface Participant {
   readonly lasting?: boolean
   /** The bytes that its store has for files. By default there is no limit. */
   readonly space?: number
-  readonly release?: Release
 }
 
 export interface Scene {
@@ -112,7 +110,7 @@ export async function runScene(scene: Scene, onRun?: OnRun): Promise<SceneResult
   const hasGuests = members.length < scene.devices.length
   const pool = await VirtualPool.open({
     devices: members.length,
-    kits: members.map((one) => ({ release: TODAY, ...one, store: storeWith(one.space ?? 1e10, hasGuests) })),
+    kits: members.map((one) => ({ ...one, store: storeWith(one.space ?? 1e10, hasGuests) })),
     roundTrip: scene.roundTrip,
     voteAtServer: scene.devices.length > 1,
     hasFiles: true,
@@ -141,7 +139,7 @@ export async function runScene(scene: Scene, onRun?: OnRun): Promise<SceneResult
     }
   }
   const contexts = tabs.map((tab) => ({ tab, context: tab.connect() }))
-  const queues = contexts.map(({ tab, context }) => new tab.release.TaskQueue<AnyTasks>(context, 'job'))
+  const queues = contexts.map(({ context }) => new TaskQueue<AnyTasks>(context, 'job'))
   for (const [at, queue] of queues.entries()) {
     const { role, slots } = members[at] as Participant
     if (role === 'working') await pool.until(queue.worker({ work: handlerOn(devices[at] as Device) }, { slots }))
