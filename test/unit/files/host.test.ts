@@ -46,7 +46,7 @@ it('a file that one tab keeps can be opened in another tab of its browser', asyn
 
 it('the maintenance ends when its lock is stolen', async () => {
   const lock: { steal?(why: Error): void; loop?: Promise<unknown> } = {}
-  const { host } = await new Browser(tabs).tab(undefined, {
+  const { host } = await new Browser(tabs).tab({
     exclusive: (_name, _signal, act) =>
       new Promise((_, reject) => {
         lock.steal = reject

@@ -2,7 +2,6 @@ import { removeUnused } from '../../../src/files/maintenance.ts'
 import type { Dispatcher } from '../../../src/task-dispatcher/dispatcher.ts'
 import { taskIds } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
-import type { Release } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs } from './file-queue-tabs.ts'
 
 export const DAY = 86_400_000
@@ -21,10 +20,10 @@ export class AgeingTabs extends FileQueueTabs {
   #dispatcher: Dispatcher | undefined
 
   /** Starts a new dispatcher so many days later, and lets its retention settle. */
-  async visitAfter(days: number, release?: Release): Promise<void> {
+  async visitAfter(days: number): Promise<void> {
     if (this.#dispatcher !== undefined) await this.until(this.#dispatcher.stop())
     this.server.wall += days * DAY
-    this.#dispatcher = (await this.dispatch({}, 10_000, true, release)).dispatcher
+    this.#dispatcher = (await this.dispatch({}, 10_000, true)).dispatcher
     await this.settle()
   }
 

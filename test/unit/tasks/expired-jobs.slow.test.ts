@@ -5,8 +5,8 @@ import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import { difference, includes, indexesOf, union } from '../../../src/task-client/jobs/spans.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
+import { loadTree } from './tree-recording.ts'
 
 let tabs: FileQueueTabs
 let here: FilePage
@@ -28,8 +28,8 @@ const DAY = 86_400_000
 const OTHER_INPUTS = { code: 'NodeExists', path: 'inputs' }
 
 let booked: unknown[]
-const map = (inputs: Iterable<unknown> | AsyncIterable<unknown>, options: MapOptions = {}, { queue } = here) =>
-  tabs.until(queue.map('book', inputs, { id: 'j', keepFor: 0, ...options }))
+const map = (inputs: Iterable<unknown> | AsyncIterable<unknown>, options: MapOptions = {}) =>
+  tabs.until(here.queue.map('book', inputs, { id: 'j', keepFor: 0, ...options }))
 const exists = async (id = 'j'): Promise<boolean> => (await tabs.until(here.queue.job(id))) !== null
 const ledgerNodes = async (): Promise<string[]> =>
   (await tabs.until(here.tab.client.getChildren('/tk/q/q'))).children.filter((name) => name.startsWith('+'))
@@ -56,11 +56,21 @@ function* stopping(inputs: readonly unknown[]): Generator<unknown> {
 }
 
 /** Stores these inputs, and lets their items end and be deleted. */
-async function interrupt(inputs: readonly unknown[] = numbers(40), options: MapOptions = {}, page = here) {
-  const job = await map(stopping(inputs), options, page)
+async function interrupt(inputs: readonly unknown[] = numbers(40), options: MapOptions = {}) {
+  const job = await map(stopping(inputs), options)
   await tabs.errorOf(job.added)
   await collect()
   return job
+}
+
+/** Replaces the pages with one that opens a recording, and resolves with its notes. */
+async function reopen<Notes>(release: string, scene: string): Promise<Notes> {
+  await tabs.close()
+  tabs = new FileQueueTabs()
+  tabs.isInLeadersProcess = true
+  const notes = loadTree<Notes>(tabs, release, scene)
+  here = await tabs.page()
+  return notes
 }
 
 test('a refused import says how to start again', async () => {
@@ -213,15 +223,16 @@ test('an import whose unreadable item was deleted is resumed', async () => {
 })
 
 test('an import that 0.6 has begun goes with its keepFor, since nothing could be compared', async () => {
+  await reopen('0.6', 'begun-import')
   await serve()
-  await interrupt(numbers(40), {}, await tabs.page({}, tabs.browser, RELEASE_0_6))
+  await collect()
   expect(await tabs.until((await map([7])).result())).toEqual([7])
 })
 
 test('an import that 0.6 has continued is refused once no task remains', async () => {
+  await reopen('0.6', 'continued-import')
   await serve()
-  await tabs.errorOf((await map(stopping(numbers(5)))).added)
-  await interrupt(numbers(40), {}, await tabs.page({}, tabs.browser, RELEASE_0_6))
+  await collect()
   await expect(map(numbers(60))).rejects.toThrow(/cannot be resumed.*delete that job/)
 })
 

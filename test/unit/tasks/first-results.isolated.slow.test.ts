@@ -96,8 +96,15 @@ test('results become files if a replicator does not answer', async () => {
 test('a worker that can ask no replicator keeps about 11 MB of batches, over all queues', async () => {
   serverLogs.clear()
   const { tab } = here
+  // A page without a replica, such as a thin client, has files but does not know their browser.
+  const files = new Proxy(tab.host, {
+    get(host, key) {
+      const value = key === 'browser' ? undefined : Reflect.get(host, key)
+      return typeof value === 'function' ? value.bind(host) : value
+    },
+  })
   for (const n of numbers(15)) {
-    const queue = new TaskQueue<AnyTasks>({ ...tab, extras: LOADED_EXTRAS, files: tab.host }, `q${n % 3}`)
+    const queue = new TaskQueue<AnyTasks>({ ...tab, extras: LOADED_EXTRAS, files }, `q${n % 3}`)
     const worker = await tabs.until(queue.worker({ work: text }))
     await tabs.until(queue.map('work', numbers(500)).then((job) => job.result()))
     await tabs.until(worker.close())

@@ -6,10 +6,10 @@ import type { JobProgress } from '../../../src/task-client/jobs/job-types.ts'
 import { pausedJobsOf } from '../../../src/task-model/records/paused-jobs.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import type { Tab } from '../recipes/tabs.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
+import { loadTree } from './tree-recording.ts'
 
 let tabs: ExecutorTabs
 let here: FilePage
@@ -26,6 +26,17 @@ afterEach(async () => {
   await tabs.close()
   expect(tabs.problems).toEqual([])
 })
+
+/** Replaces the pages with one that opens a recording, and resolves with its notes. */
+async function reopen<Notes>(release: string, scene: string): Promise<Notes> {
+  await tabs.close()
+  tabs = new ExecutorTabs()
+  tabs.isInLeadersProcess = true
+  const notes = loadTree<Notes>(tabs, release, scene)
+  here = await tabs.page()
+  leader = (await tabs.dispatch()).tab
+  return notes
+}
 
 const taking = (ms: number) => vi.fn((n: number) => sleep(here.tab.clock, ms).then(() => n))
 const map = (...call: Parameters<FilePage['queue']['map']>) => tabs.until(here.queue.map(...call))
@@ -150,17 +161,31 @@ describe('pause', () => {
     expect([await tabs.codeOf(ended.pause()), await tabs.codeOf(open.resume())]).toEqual(['NoNode', 'NoNode'])
   })
 
-  test('ends with cancel and delete, and does not pass to a new job with the id', async () => {
+  test('ends with cancel and delete', async () => {
     const [one, two] = [await map('work', [1]), await map('work', [2])]
     await tabs.until(Promise.all([one.pause(), two.pause()]))
     await tabs.until(Promise.all([one.cancel(), two.delete()]))
     expect(await storedPauses()).toBe(0)
-    const old = await tabs.page({}, tabs.browser, RELEASE_0_8)
+  })
+
+  test('of a job that 0.8 has deleted does not pass to a new job with the id', async () => {
+    await reopen('0.8', 'deleted-paused-job')
+    expect(await storedPauses()).toBe(1)
+    const job = await map('work', [3], { id: 'again' })
+    expect(await tabs.until(job.progress())).not.toHaveProperty('paused')
+    await tabs.until(job.pause())
+    expect(await tabs.until(job.progress())).toMatchObject({ paused: true })
+  })
+
+  test('is pruned if the page that has deleted its job could not drop it', async () => {
+    const { client } = here.tab
     for (let round = 0; round < 33; round++) {
       const job = await map('work', [3], { id: 'again' })
       expect(await tabs.until(job.progress())).not.toHaveProperty('paused')
       await tabs.until(job.pause())
-      await tabs.until(old.queue.job('again').then((same) => same?.delete()))
+      const { data } = await tabs.until(client.getData('/tk/q/q'))
+      await tabs.until(job.delete())
+      await tabs.until(client.setData('/tk/q/q', data))
     }
     expect(await storedPauses()).toBe(1)
   })

@@ -7,7 +7,6 @@ import { taskIds } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import type { AnyTasks } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { releasesSince } from '../../simulation/tasks/releases.ts'
 import { countRequests } from './counted-requests.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 
@@ -97,22 +96,6 @@ test('a resumed job keeps its meta and its time, and a job that replaces it has 
   expect(other.addedAt).toBeGreaterThanOrEqual(first.addedAt + 60_000)
   expect(await list.now()).toMatchObject([{ job: { meta: 'other', addedAt: other.addedAt }, progress: { done: 1 } }])
 })
-
-test.each(releasesSince('0.4'))(
-  'the jobs of %s are listed, and its pages keep the meta of others',
-  async (_, release) => {
-    const old = await tabs.page({}, tabs.browser, release)
-    await add(numbers(40), { id: 'old', shared: 'settings' }, old)
-    await tabs.pass(50)
-    await add([1], { id: 'new', meta: 'kept' })
-    await tabs.until((await find('new', old)).cancel())
-    expect(await watch(here.queue).now()).toMatchObject([
-      { job: { id: 'old', meta: undefined }, progress: { open: 40 } },
-      { job: { id: 'new', meta: 'kept' }, progress: { cancelled: 1 } },
-    ])
-    expect(await tabs.until((await find('old')).shared())).toBe('settings')
-  },
-)
 
 test.each(['j', 'j:0123abcd:7'])('the job %s is listed although its page is lost before its first item', async (id) => {
   await tabs.until(here.queue.add('read', 'a plain task'))

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Job, JobResult, MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import { RetryAfter } from '../../../src/task-model/task-error.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
-import { RELEASE_0_6 } from '../../simulation/tasks/releases.ts'
 import { type FilePage, FileQueueTabs } from './file-queue-tabs.ts'
+import { loadTree } from './tree-recording.ts'
 
 /** What the items of the first job do instead of returning their input immediately. */
 let special: Map<number, () => unknown>
@@ -13,13 +13,14 @@ let runs: [number, number][]
 let hangsAt: number
 let tabs: FileQueueTabs
 let here: FilePage
-beforeEach(async () => {
+/** `scene` names a recording of 0.6, whose page has added to the second job. */
+async function open(scene?: string, hanging = -1): Promise<void> {
   tabs = new FileQueueTabs()
   tabs.isInLeadersProcess = true
+  runs = scene === undefined ? [] : loadTree<{ runs: typeof runs }>(tabs, '0.6', scene).runs
   here = await tabs.page()
   special = new Map()
-  runs = []
-  hangsAt = -1
+  hangsAt = hanging
   const fetch = async (n: number): Promise<number> => {
     await special.get(n)?.()
     return n
@@ -31,7 +32,8 @@ beforeEach(async () => {
   }
   await tabs.dispatch()
   await tabs.until(here.queue.worker({ fetch, store }, { slots: 4 }))
-})
+}
+beforeEach(() => open())
 afterEach(async () => {
   vi.restoreAllMocks()
   await tabs.close()
@@ -48,13 +50,12 @@ const first = (count = 10, options: MapOptions = {}) =>
   tabs.until(here.queue.map('fetch', numbers(count), { id: 'a', ...options }))
 const second = (a: Job<unknown>, options: MapOptions = { id: 'b' }) => tabs.until(here.queue.map('store', a, options))
 
-async function secondIn06(options: MapOptions = {}): Promise<string> {
-  const { queue } = await tabs.page({}, tabs.browser, RELEASE_0_6)
-  const a = (await tabs.until(queue.job('a'))) ?? expect.unreachable()
-  const b = await tabs.until(queue.map('store', a, { id: 'b', ...options }))
-  const ended = await tabs.errorOf(b.added)
+/** Replaces the pages with one that opens the recording, and resolves with the first job. */
+async function reopen(scene: string, hanging?: number): Promise<Job<unknown>> {
+  await tabs.close()
+  await open(scene, hanging)
   await tabs.pass(1000)
-  return String(ended)
+  return (await tabs.until(here.queue.job('a'))) ?? expect.unreachable()
 }
 
 async function repair(a: Job<unknown>, n: number): Promise<void> {
@@ -167,15 +168,9 @@ test('the results of another job are compared by their values', async () => {
 })
 
 test('a job that 0.6 has begun keeps its numbering', async () => {
-  special.set(2, fail).set(6, fail)
-  const a = await first()
-  await tabs.pass(1000)
-  const { queue, tab } = await tabs.page({}, tabs.browser, RELEASE_0_6)
-  const old = (await tabs.until(queue.job('a'))) ?? expect.unreachable()
-  hangsAt = 3
-  await tabs.until(queue.map('store', old, { id: 'b', readAhead: 1 }))
-  await tabs.pass(1000)
-  tab.expire()
+  // The items 2 and 6 of the first job have failed, and the second job has reached its result 3.
+  const a = await reopen('begun-chain', 3)
+  special.set(2, fail)
   await repair(a, 6)
   expect(await tabs.codeOf((await second(a)).added)).toBe('TaskFailed')
   await tabs.pass(1000)
@@ -183,15 +178,11 @@ test('a job that 0.6 has begun keeps its numbering', async () => {
 })
 
 test.each([
-  ['are kept', {}],
-  ['are deleted', { keepFor: 0 }],
-])('a job of 0.6 is refused once a retry has shifted its numbering, if its later items %s', async (_, options) => {
-  await tabs.until(here.queue.configure({ keep: 0 }))
-  special.set(2, fail)
-  hangsAt = 0
-  const a = await first()
-  await secondIn06(options)
-  await tabs.pass(25_000, 250)
+  ['are kept', 'kept-chain'],
+  ['are deleted', 'expired-chain'],
+])('a job of 0.6 is refused once a retry has shifted its numbering, if its later items %s', async (_, scene) => {
+  // Item 2 of the first job has failed, and the first item of the second job is still open.
+  const a = await reopen(scene, 0)
   expect(await tabs.codeOf((await second(a)).added)).toBe('TaskFailed')
   await repair(a, 2)
   expect(await tabs.codeOf((await second(a)).added)).toBe('NodeExists')
@@ -199,14 +190,7 @@ test.each([
 })
 
 test('a job that 0.6 has continued with its own numbering gets no result twice', async () => {
-  special.set(2, () => sleep(5000).then(fail))
-  for (const n of numbers(10).slice(3)) special.set(n, () => sleep(2000))
-  const a = await first()
-  const stop = new AbortController()
-  await second(a, { id: 'b', signal: stop.signal })
-  await tabs.pass(1000)
-  stop.abort()
-  await secondIn06()
+  const a = await reopen('continued-chain')
   await repair(a, 2)
   expect([await tabs.codeOf((await second(a)).added), runs.length]).toEqual(['NodeExists', 9])
 })

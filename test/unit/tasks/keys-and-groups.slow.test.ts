@@ -2,19 +2,22 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { withGivenNames } from '../../../src/task-model/records/group-names.ts'
 import { storedTaskId } from '../../../src/task-model/task-ids.ts'
-import { RECENT, RELEASE_0_6, type Release } from '../../simulation/tasks/releases.ts'
-import { type Jobs, QueueTabs } from './queue-tabs.ts'
+import { FileQueueTabs } from './file-queue-tabs.ts'
+import { loadTree } from './tree-recording.ts'
 
-let tabs: QueueTabs
+let tabs: FileQueueTabs
 beforeEach(() => {
-  tabs = new QueueTabs()
+  tabs = new FileQueueTabs()
 })
 afterEach(async () => {
   expect(tabs.problems).toEqual([])
   await tabs.close()
 })
 
-describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ˜€'.repeat(255)])('name %#', (name) => {
+const NAMES = ['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ˜€'.repeat(255)]
+const STOPS = { concurrency: 1, ordered: true, stopOnFailure: true }
+
+describe.each(NAMES)('name %#', (name) => {
   test('is a dedup key and a group', async () => {
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
@@ -27,22 +30,16 @@ describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ
     expect((await add(name)).id).not.toBe(first.id)
   })
 
-  test('has its own limits, which older tabs preserve', async () => {
+  test.each(['today', '0.6', '0.7', '0.8'])('has its own limits in a configuration of %s', async (release) => {
+    // 0.6 has dropped the fields that it did not know, and with them the given names.
+    const names = release === '0.6' ? NAMES.map(storedTaskId) : NAMES
+    const groups = Object.fromEntries(names.map((one) => [one, STOPS]))
+    const config = { maxPending: 50, eachGroup: { concurrency: 1, ordered: true }, groups }
+    if (release !== 'today') loadTree(tabs, release, 'rewritten-groups')
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
-    const groups = { [name]: { ordered: true, stopOnFailure: true } }
-    const config = await tabs.until(queue.configure({ maxPending: 50, eachGroup: { ordered: true }, groups }))
-    const rewriteWith = async (release: Release) => {
-      const old = new release.TaskQueue<Jobs>(await tabs.open(undefined, undefined, release.Client), 'q')
-      await tabs.until(old.configure(await tabs.until(old.config())))
-      return tabs.until(queue.config())
-    }
-    for (const [, release] of RECENT) expect(await rewriteWith(release)).toEqual(config)
-    // 0.6 drops the fields that it does not know, and with them the given names.
-    expect(await rewriteWith(RELEASE_0_6)).toEqual({
-      ...config,
-      groups: { [storedTaskId(name)]: config.groups?.[name] },
-    })
+    if (release === 'today') await tabs.until(queue.configure(config))
+    expect(await tabs.until(queue.config())).toEqual(config)
 
     const behindFailure = async (group: string) => {
       await tabs.until(queue.add('double', 0, { group }))
@@ -56,7 +53,7 @@ describe.each(['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', 'ðŸ
     const { value } = await tabs.until(queue.tasks({ group: name, state: ['waiting', 'blocked'] }).next())
     expect(value).toMatchObject({ id: stopped.id, group: name })
 
-    await tabs.until(queue.configure({ groups: { ...config.groups, [name]: { ordered: true } } }))
+    await tabs.until(queue.configure({ groups: { [name]: { ordered: true } } }))
     expect(await tabs.until(stopped.result())).toBe(2)
   })
 

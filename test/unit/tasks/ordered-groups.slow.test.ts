@@ -5,10 +5,10 @@ import type { AddOptions, AnyTasks, TaskHandle } from '../../../src/task-model/t
 import { lazyQueue, QueueCode } from '../../../src/tasks/lazy-queue.ts'
 import { openQueue } from '../../../src/tasks/queue-chunk.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
-import { RELEASE_0_5 } from '../../simulation/tasks/releases.ts'
 import { Browser, link } from '../files/stage.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 import { newFacts } from './task-facts.ts'
+import { loadTree } from './tree-recording.ts'
 
 let tabs: FileQueueTabs
 let here: FilePage
@@ -27,11 +27,25 @@ const add = (id: string, options: AddOptions = {}, name = 'send') =>
   tabs.until(here.queue.add(name, id, { id, group: 'g', ...options }))
 const reasonOf = async (task: TaskHandle<unknown>): Promise<string> => (await tabs.until(task.report())).reason
 
+/** Replaces the pages with one that opens a recording, and resolves with its notes. */
+async function reopen<Notes>(release: string, scene: string): Promise<Notes> {
+  await tabs.close()
+  tabs = new FileQueueTabs()
+  tabs.isInLeadersProcess = true
+  const notes = loadTree<Notes>(tabs, release, scene)
+  here = await tabs.page()
+  return notes
+}
+
 /** Makes all groups ordered, and returns the list of the inputs that have run. */
 async function start(stopOnFailure = false): Promise<string[]> {
+  await tabs.until(here.queue.configure({ eachGroup: { ordered: true, stopOnFailure }, keep: 0, keepFailed: 0 }))
+  return work()
+}
+
+async function work(): Promise<string[]> {
   const sent: string[] = []
   await tabs.dispatch()
-  await tabs.until(here.queue.configure({ eachGroup: { ordered: true, stopOnFailure }, keep: 0, keepFailed: 0 }))
   const send = (what: string): void => {
     sent.push(what)
     if (what === 'bad') throw new Error('refused')
@@ -103,21 +117,24 @@ test('a younger task passes a retried one that depends on its id', async () => {
   expect(sent).toEqual(['first', 'bad', 'first', 'bad', 'other'])
 })
 
-test('stopOnFailure outlasts retention and a pause by a tab of 0.5, until the task is deleted', async () => {
-  const sent = await start(true)
-  const old = await tabs.page({}, tabs.browser, RELEASE_0_5)
-  await tabs.until(old.queue.pause().then(() => old.queue.resume()))
-  expect((await tabs.until(here.queue.config())).eachGroup?.stopOnFailure).toBe(true)
-  const [bad, next] = [await add('bad'), await add('next')]
-  await tabs.pass(15_000)
-  expect(await reasonOf(next)).toMatch(/stopped at bad.*retry or delete/)
-  await tabs.until(bad.retry())
-  await tabs.pass(1000)
-  expect(sent).toEqual(['bad', 'bad'])
-  expect([await tabs.until(bad.delete()), await tabs.until(bad.delete())]).toEqual([true, false])
-  await tabs.until(next.result())
-  expect((await tabs.until(here.tab.client.getChildren('/tk/q/q/x'))).children).toEqual([])
-})
+test.each(['today', '0.5'])(
+  'stopOnFailure outlasts retention and a pause by a tab of %s, until the task is deleted',
+  async (release) => {
+    if (release === '0.5') await reopen(release, 'rewritten-configuration')
+    const sent = await (release === '0.5' ? work() : start(true))
+    await tabs.until(here.queue.pause().then(() => here.queue.resume()))
+    expect((await tabs.until(here.queue.config())).eachGroup?.stopOnFailure).toBe(true)
+    const [bad, next] = [await add('bad'), await add('next')]
+    await tabs.pass(15_000)
+    expect(await reasonOf(next)).toMatch(/stopped at bad.*retry or delete/)
+    await tabs.until(bad.retry())
+    await tabs.pass(1000)
+    expect(sent).toEqual(['bad', 'bad'])
+    expect([await tabs.until(bad.delete()), await tabs.until(bad.delete())]).toEqual([true, false])
+    await tabs.until(next.result())
+    expect((await tabs.until(here.tab.client.getChildren('/tk/q/q/x'))).children).toEqual([])
+  },
+)
 
 test('a job whose item stops its group is kept, so that it can be deleted', async () => {
   await start(true)

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_5, RELEASE_0_6, type Release } from '../../simulation/tasks/releases.ts'
 import { Browser } from '../files/stage.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
+import { loadTree } from './tree-recording.ts'
 
 let tabs: FileQueueTabs
 let here: FilePage
@@ -23,17 +23,33 @@ const numbers = (length: number): number[] => Array.from({ length }, (_, at) => 
 const ledgerNodes = async (): Promise<string[]> =>
   (await tabs.until(here.tab.client.getChildren('/tk/q/q'))).children.filter((name) => name.startsWith('+'))
 
-/** Starts a job whose page crashes after 20 of its inputs, while item 10 runs. Returns the runs. */
-async function interrupted(after: number, release?: Release): Promise<number[]> {
-  const runs: number[] = []
+async function work(runs: number[]): Promise<void> {
   await tabs.dispatch()
   await tabs.until(here.queue.configure({ keep: 0 }))
   await tabs.until(here.queue.worker({ book: (n: number) => runs.push(n) && n === 10 && sleep(20_000) }, { slots: 2 }))
+}
+
+/** Opens a recording of what `interrupted` leaves. Item 10 was interrupted too, and starts again. */
+async function recorded(release: string, scene: string): Promise<number[]> {
+  await tabs.close()
+  tabs = new FileQueueTabs()
+  tabs.isInLeadersProcess = true
+  const { runs } = loadTree<{ runs: number[] }>(tabs, release, scene)
+  here = await tabs.page()
+  await work(runs)
+  await tabs.pass(1000)
+  return runs
+}
+
+/** Starts a job whose page crashes after 20 of its inputs, while item 10 runs. Returns the runs. */
+async function interrupted(after: number): Promise<number[]> {
+  const runs: number[] = []
+  await work(runs)
   async function* inputs(): AsyncGenerator<number> {
     yield* numbers(20)
     await sleep(1e6)
   }
-  const { queue, tab } = await tabs.page({}, tabs.browser, release)
+  const { queue, tab } = await tabs.page()
   await tabs.until(queue.map('book', inputs(), { id: 'j', keepFor: 0 }))
   await tabs.pass(after)
   tab.expire()
@@ -42,17 +58,17 @@ async function interrupted(after: number, release?: Release): Promise<number[]> 
 const resume = (): Promise<void> => here.queue.map('book', numbers(30), { id: 'j' }).then(({ added }) => added)
 
 test.each([
-  ['whose finished items were deleted', 15_000, undefined],
-  ['of 0.6 whose finished items were deleted', 15_000, RELEASE_0_6],
-  ['of 0.5 before anything can have been deleted', 2000, RELEASE_0_5],
-])('a resumed job %s runs each item once', async (_, after, release) => {
-  const runs = await interrupted(after, release)
+  ['whose finished items were deleted', () => interrupted(15_000)],
+  ['of 0.6 whose finished items were deleted', () => recorded('0.6', 'import-with-gaps')],
+  ['of 0.5 before anything can have been deleted', () => recorded('0.5', 'young-import')],
+])('a resumed job %s runs each item once', async (_, open) => {
+  const runs = await open()
   await tabs.until(resume().then(() => here.queue.drained()))
   expect([runs.sort((a, b) => a - b), await ledgerNodes()]).toEqual([numbers(30), []])
 })
 
 test('a job of 0.5 with gaps that retention may have made is not resumed', async () => {
-  const runs = await interrupted(15_000, RELEASE_0_5)
+  const runs = await recorded('0.5', 'import-with-gaps')
   expect(String(await tabs.errorOf(resume()))).toMatch(/cannot be resumed/)
   expect(runs).toHaveLength(20)
 })

@@ -4,10 +4,10 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import type { TaskContext } from '../../../src/task-model/task-types.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
-import { RELEASE_0_7, RELEASE_0_8 } from '../../simulation/tasks/releases.ts'
 import { AgeingTabs, DAY, Gate } from './ageing-tabs.ts'
 import { numbers } from './executor-tabs.ts'
 import { type FilePage, photo } from './file-queue-tabs.ts'
+import { loadTree } from './tree-recording.ts'
 
 let tabs: AgeingTabs
 let here: FilePage
@@ -46,6 +46,16 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
     await tabs.until(here.queue.worker({ run }, { slots: 4 }))
     await tabs.visitAfter(0)
   })
+
+  /** Replaces the pages with one that opens a recording. No dispatcher runs yet. */
+  async function reopen(release: string, scene: string): Promise<void> {
+    await tabs.close()
+    tabs = new AgeingTabs()
+    tabs.isInLeadersProcess = place === 'the leader'
+    loadTree(tabs, release, scene)
+    here = await tabs.page()
+  }
+
   afterEach(async () => {
     await tabs.close()
     expect(tabs.problems).toEqual([])
@@ -73,9 +83,8 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
   })
 
   test('a job of which 0.7 has deleted only a failure stays', async () => {
-    await tabs.until(here.queue.configure({ keep: 100, keepFailed: 0 }))
-    await map([1, 2, 'bad'])
-    await tabs.visitAfter(8, RELEASE_0_7)
+    // The job had three items, and the queue has keep: 100 and keepFailed: 0.
+    await reopen('0.7', 'job-without-failure')
     await tabs.visitAfter(0)
     expect(await stored()).toEqual([true, 2])
   })
@@ -89,20 +98,23 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
   })
 
   test.each([
-    ['today', 'a collection', 3],
-    ['today', 'an iterator', 1],
-    ['0.8', 'a collection', 3],
-    ['0.8', 'an iterator', 1],
-    ['0.7', 'a collection', 3],
-    ['0.7', 'an iterator', 1],
-  ])('while a page of %s is adding %s, %i of three old items stay', async (release, kind, left) => {
-    const page =
-      release === 'today' ? here : await tabs.page({}, tabs.browser, release === '0.8' ? RELEASE_0_8 : RELEASE_0_7)
-    const inputs = [1, 2, 'slow', 4]
-    await map(kind === 'a collection' ? inputs : inputs.values(), { readAhead: 1 }, page)
-    await tabs.visitAfter(8)
-    expect(await stored()).toEqual([true, left])
-  })
+    ['today', 'collection', 3],
+    ['today', 'iterator', 1],
+    ['0.8', 'collection', 3],
+    ['0.8', 'iterator', 1],
+    ['0.7', 'collection', 3],
+    // A head of 0.7 does not record that it had an iterator.
+    ['0.7', 'iterator', 3],
+  ])(
+    'of an incomplete job of %s with the %s as its source, %i of three old items stay',
+    async (release, kind, left) => {
+      const inputs = [1, 2, 'slow', 4]
+      if (release === 'today') await map(kind === 'collection' ? inputs : inputs.values(), { readAhead: 1 })
+      else await reopen(release, `open-${kind}`)
+      await tabs.visitAfter(8)
+      expect(await stored()).toEqual([true, left])
+    },
+  )
 
   test('an interrupted job over a collection keeps its results for its 30 days', async () => {
     await map([1, 2, () => 'cannot be sent'])
@@ -253,12 +265,11 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
   })
 
   test.each([
-    ['its head', {}, false],
-    ['results', { readAhead: 1 }, true],
-  ])('a job of which 0.7 has deleted %s goes, though the rest is within the limits', async (_, options, hasHead) => {
-    await tabs.until(here.queue.configure({ keep: 3 }))
-    await map(Array(6).fill('file'), options)
-    await tabs.visitAfter(8, RELEASE_0_7)
+    ['its head', 'job-without-head', false],
+    ['results', 'job-without-results', true],
+  ])('a job of which 0.7 has deleted %s goes, though the rest is within the limits', async (_, scene, hasHead) => {
+    // The job had six items with files, and the queue has keep: 3.
+    await reopen('0.7', scene)
     expect(await stored()).toEqual([hasHead, hasHead ? 2 : 3])
     await tabs.visitAfter(0)
     expect([await stored(), await tabs.countFiles(here)]).toEqual([[false, 0], 0])
