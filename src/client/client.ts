@@ -21,6 +21,7 @@ import type {
   ZnodeClient,
 } from './api.ts'
 import { checkAcl, checkData, checkObject, checkPath, checkSignal, checkVersion, refuse, showAcl } from './arguments.ts'
+import { requeueOf } from './before-close.ts'
 import { Chroot } from './chroot.ts'
 import { type Created, checkIfMissing, createIfMissing, createNode } from './create.ts'
 import type { Connector } from './frame-pipe.ts'
@@ -453,7 +454,10 @@ export class Client implements ZnodeClient {
       const code = hasCode(reason, 'UpdateNeeded') ? 'UpdateNeeded' : 'Closed'
       const end = { code, reason: typeof reason === 'string' ? reason : reason.message } as const
       const closeCall = this.#requests.prepare({ kind: 'closeSession' }, { write: true, read: () => undefined })
-      this.#closing = this.#session.close(closeCall, closeCall.promise, end)
+      const close = (): Promise<void> => this.#session.close(closeCall, closeCall.promise, end)
+      const requeue = requeueOf.get(this)
+      const requeued = requeue && this.#gate?.closing(requeue)
+      this.#closing = requeued?.then(close) ?? close()
     }
     return this.#closing
   }

@@ -1,6 +1,7 @@
 import type { SessionId } from '../base/ids.ts'
 import type { Request } from '../jute/protocol.ts'
 import type { Op } from './api.ts'
+import type { Requeue } from './before-close.ts'
 import type { PendingCall } from './call.ts'
 import type { Client } from './client.ts'
 import type { Clock } from './clock.ts'
@@ -21,6 +22,8 @@ export interface CallGate {
   submit(call: PendingCall, request: Request): void
   /** Called when the session has gained an identity, and with it perhaps new rights. */
   credentialsAdded(): void
+  /** Returns a promise if a session that runs tasks must wait for it before it closes. */
+  closing(requeue: Requeue): Promise<void> | null
 }
 
 export interface ClientOptions {

@@ -9,9 +9,10 @@ import { VERSION } from '../../base/build.ts'
 import { textOrEmpty } from '../../base/bytes.ts'
 import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
+import type { Zxid } from '../../base/zxid.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Stat } from '../../client/api.ts'
-import { beforeClose } from '../../client/before-close.ts'
+import type { Requeue } from '../../client/before-close.ts'
 import type { PendingCall } from '../../client/call.ts'
 import type { Client } from '../../client/client.ts'
 import { warnOnce } from '../../client/known-options.ts'
@@ -19,7 +20,6 @@ import type { CallGate } from '../../client/options.ts'
 import type { Request } from '../../jute/protocol.ts'
 import { dataOrNull } from '../../recipes/nodes.ts'
 import { sessionIsOver } from '../../recipes/retry.ts'
-import { requeueTasks } from './requeue-tasks.ts'
 
 const ROOT = '/tk'
 const VERSION_NODE = `${ROOT}/version`
@@ -28,7 +28,8 @@ const REQUEUE_WITHIN = 3000
 
 /** What a session knows about the znode. `denied` means that the server refuses access to it. */
 type Stored =
-  | { readonly kind: 'unknown' | 'current' | 'higher' | 'denied' }
+  | { readonly kind: 'unknown' | 'current' | 'denied' }
+  | { readonly kind: 'higher'; readonly raisedAt: Zxid }
   | { readonly kind: 'lower'; readonly stat: Stat | null }
 
 export interface GateParts {
@@ -83,6 +84,12 @@ export class VersionGate implements CallGate {
 
   credentialsAdded(): void {
     if (this.#stored.kind === 'denied') this.#changed()
+  }
+
+  closing(requeue: Requeue): Promise<void> | null {
+    if (this.#stored.kind !== 'higher') return null
+    const requeued = requeue((call) => this.#own(call), this.#stored.raisedAt)
+    return unlessAborted(requeued, AbortSignal.timeout(REQUEUE_WITHIN)).catch(swallow())
   }
 
   /** True if writes may pass. An ended session rejects them itself. */
@@ -143,8 +150,10 @@ export class VersionGate implements CallGate {
     // The watch may have fired before this continuation.
     if (this.#stored !== before) return
     const version = Number(textOrEmpty(node?.data ?? null))
-    if (node !== null && version > VERSION) this.#end(version, node.stat)
-    else this.#stored = version === VERSION ? { kind: 'current' } : { kind: 'lower', stat: node?.stat ?? null }
+    if (node !== null && version > VERSION) {
+      this.#stored = { kind: 'higher', raisedAt: node.stat.mzxid }
+      this.#parts.outdated(version)
+    } else this.#stored = version === VERSION ? { kind: 'current' } : { kind: 'lower', stat: node?.stat ?? null }
   }
 
   async #raise(stat: Stat | null): Promise<void> {
@@ -156,18 +165,6 @@ export class VersionGate implements CallGate {
     }
     if ((await this.#own((client) => client.exists(ROOT))) === null) await this.#own((client) => client.create(ROOT))
     await this.#own((client) => client.create(VERSION_NODE, text))
-  }
-
-  #end(version: number, { mzxid }: Stat): void {
-    const { client, outdated } = this.#parts
-    this.#stored = { kind: 'higher' }
-    const requeue = (): Promise<void> =>
-      unlessAborted(
-        requeueTasks((call) => this.#own(call), mzxid),
-        AbortSignal.timeout(REQUEUE_WITHIN),
-      ).catch(swallow())
-    beforeClose.set(client, (beforeClose.get(client) ?? new Set()).add(requeue))
-    outdated(version)
   }
 
   /** Lets the calls pass that `call` makes synchronously. */

@@ -15,6 +15,7 @@ import { removeFolders } from './servers.ts'
 import { suite } from './suite.ts'
 import { tasks } from './tasks.ts'
 import { vectors } from './vectors.ts'
+import { versions } from './versions.ts'
 import { zkcli } from './zkcli.ts'
 
 const PARTS = {
@@ -26,6 +27,7 @@ const PARTS = {
   recipes,
   tasks,
   node: nodeKeepers,
+  versions,
   vectors,
   random,
   kill,

@@ -1,13 +1,10 @@
-import { swallow } from '../../base/debug.ts'
-import type { Zxid } from '../../base/zxid.ts'
-import type { ZnodeClient } from '../../client/api.ts'
-import { dataOrNull, type NodeData } from '../../recipes/nodes.ts'
-import { queueOf } from '../../task-model/path-owners.ts'
-import { parseLease, QUEUES_ROOT, QueuePaths } from '../../task-model/queue-paths.ts'
-import { returnTasks } from '../../task-model/return-tasks.ts'
-
-/** Makes a call with the closing session's client. */
-type WithClient = <T>(call: (client: ZnodeClient) => T) => T
+import { swallow } from '../base/debug.ts'
+import type { Zxid } from '../base/zxid.ts'
+import type { WithClient } from '../client/before-close.ts'
+import { dataOrNull, type NodeData } from '../recipes/nodes.ts'
+import { queueOf } from './path-owners.ts'
+import { parseLease, QUEUES_ROOT, QueuePaths } from './queue-paths.ts'
+import { returnTasks } from './return-tasks.ts'
 
 /**
  * Requeues the tasks of a session that is about to close on a ZooKeeper server, as a replica does
