@@ -207,11 +207,10 @@ export class Stage {
       this.#links.set(key(from, to), link)
     }
     for (const [id, other] of both(a, b)) {
-      const { options, format } = this.actor(other)
+      const { options } = this.actor(other)
       const about = {
         incarnation: this.actor(other).disk.incarnation,
         browser: options.browser,
-        format,
         adopted: options.adopted,
         phone: options.phone,
         lasting: options.lasting === true,
