@@ -5,8 +5,6 @@ import { CLI } from '../../fixtures/prebuilt.ts'
 
 export interface CommandOptions {
   readonly env?: Record<string, string>
-  /** The file of a released command. Default: today's command. */
-  readonly cli?: string
   /**
    * Limits the size of its files (in blocks of 512 bytes, or 1024 in some shells), so that its disk
    * seems full.
@@ -23,8 +21,8 @@ export class Command {
   /** What the process has written to both of its streams, in order. */
   output = ''
 
-  constructor(args: readonly string[], { env = {}, cli, blocksMax, through = [] }: CommandOptions = {}) {
-    const command = [...through, process.execPath, ...(cli === undefined ? CLI : [cli]), ...args]
+  constructor(args: readonly string[], { env = {}, blocksMax, through = [] }: CommandOptions = {}) {
+    const command = [...through, process.execPath, ...CLI, ...args]
     const [file = '', ...rest] =
       blocksMax === undefined ? command : ['sh', '-c', `ulimit -f ${blocksMax}; exec "$@"`, 'sh', ...command]
     this.#child = spawn(file, rest, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
