@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
+import { VERSION } from '../../../src/base/build.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
-import { ThinClientConnector } from '../../../src/mesh/thin-client-connector.ts'
+import { type ConnectorParts, ThinClientConnector } from '../../../src/mesh/thin-client-connector.ts'
 import type { Signal } from '../../../src/signaling/signal.ts'
 import { ManualClock, settled } from '../client/scripted-server.ts'
 
@@ -8,7 +9,7 @@ const ensemble = 'a'.repeat(32) as EnsembleId
 const self = 7 as ReplicaId
 
 /** A page that looks for a member. Its connections never open here. */
-async function connector() {
+async function connector(more: Partial<ConnectorParts> = {}) {
   const clock = new ManualClock()
   let closed = 0
   let hear: (signal: Signal) => void = () => undefined
@@ -29,10 +30,11 @@ async function connector() {
     after: (ms, then) => clock.after(ms, then),
     random: () => 0,
     withRelay: (webRtc) => webRtc,
+    ...more,
   })
   await made.join()
-  const answer = (kind: 'here' | 'full', from: number): void =>
-    hear({ kind, ensemble, from: from as ReplicaId, incarnation: 1, to: self })
+  const answer = (kind: 'here' | 'full', from: number, version = VERSION): void =>
+    hear({ kind, ensemble, from: from as ReplicaId, incarnation: 1, version, to: self })
   const negotiate = (from: number): void =>
     hear({
       kind: 'signal',
@@ -111,4 +113,17 @@ test('a page that closes during the search dials nobody', async () => {
   answer('here', 2)
   made.close()
   expect([await code, made.member]).toEqual(['no connection', null])
+})
+
+test('members of another version are reported, and are not chosen', async () => {
+  const reported: number[] = []
+  const { made, clock, answer } = await connector({ otherVersion: (version) => reported.push(version) })
+  const code = codeOf(made.connect())
+  answer('here', 1, VERSION - 1)
+  answer('here', 2, VERSION + 1)
+  answer('here', 3)
+  await clock.advance(150)
+  expect([made.member, reported]).toEqual([3, [VERSION - 1, VERSION + 1]])
+  made.hangUp()
+  expect(await code).toBe('no connection')
 })
