@@ -59,7 +59,7 @@ const startWork = (page: Page, writes: number | null): Promise<void> =>
     })().catch(() => undefined)
   }, writes)
 
-/** Lets a page take the lock and the tasks over. Resolves with the time at which it had the lock. */
+/** Lets a page take the lock and the tasks over. Resolves with the time when it had the lock. */
 async function takeOver(page: Page): Promise<number> {
   equal(await page.open(), 'opened')
   const { heldAt, runs } = await page.do(async (keeper) => {
