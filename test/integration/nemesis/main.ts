@@ -1,14 +1,16 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
-// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs|space] [--engine webkit|firefox]`
+// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs|space] [--engine webkit|firefox]
+// [--deploy]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { serve } from '../../browser/serve.ts'
+import { type Serving, serve } from '../../browser/serve.ts'
 import { MUTANTS } from '../../simulation/mutants.ts'
 import { ENGINES } from '../engines/engines.ts'
 import { HOSTS } from '../servers/hosts.ts'
 import { Cluster } from './cluster.ts'
 import { FAULTS } from './faults.ts'
+import { serveDeployedSite } from './jobs/deployed-site.ts'
 import { jobFaultsOf } from './jobs/faults.ts'
 import { Pool } from './jobs/pool.ts'
 import { runJobs } from './jobs/run.ts'
@@ -22,6 +24,7 @@ const { values } = parseArgs({
     store: { type: 'string', default: 'leveldb' },
     workload: { type: 'string', default: 'tree' },
     engine: { type: 'string' },
+    deploy: { type: 'boolean', default: false },
     only: { type: 'string' },
     mutant: { type: 'string' },
   },
@@ -48,6 +51,8 @@ if (!(from <= to && seconds > 0))
 if (!hasJobs && values.workload !== 'tree') refuse('--workload takes tree, jobs or space.')
 if (values.engine !== undefined && !(hasJobs && engine))
   refuse('--engine takes webkit or firefox, and needs --workload jobs.')
+if (values.deploy && !(hasJobs && !engine && !mutant))
+  refuse('--deploy needs --workload jobs, without --engine or --mutant.')
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
 if (!(store in HOSTS)) refuse(`--store takes one of: ${Object.keys(HOSTS).join(', ')}`)
@@ -55,24 +60,27 @@ if (names.some((name) => !possible.includes(name))) refuse(`--only takes some of
 if (values.mutant !== undefined && mutant === undefined)
   refuse('--mutant takes a name from test/simulation/mutants.ts.')
 
-const site = await serve(mutant && { mutant })
+const fixedSite = values.deploy ? null : await serve(mutant && { mutant })
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
-  const file = `out/nemesis-${values.workload}-${values.engine ?? store}-${seed}.log`
+  const file = `out/nemesis-${values.workload}-${values.engine ?? store}${values.deploy ? '-deploy' : ''}-${seed}.log`
   mkdirSync('out', { recursive: true })
   writeFileSync(file, '')
-  const pool = hasJobs ? new Pool(site.origin, engine ? { engine } : { server: HOSTS[store]() }) : null
+  const deployedSite = values.deploy ? await serveDeployedSite() : null
+  const { origin } = (deployedSite ?? fixedSite) as Serving
+  const pool = hasJobs ? new Pool(origin, engine ? { engine } : { server: HOSTS[store]() }) : null
   // A run that hangs and is killed leaves its log too.
   if (pool) pool.ontrace = (line) => appendFileSync(file, `${line}\n`)
   const { violations, summary, trace } = pool
-    ? await runJobs(pool, seed, seconds, names)
-    : await run(new Cluster(site.origin, HOSTS[store]()), seed, seconds, names)
+    ? await runJobs(pool, seed, seconds, names, deployedSite)
+    : await run(new Cluster(origin, HOSTS[store]()), seed, seconds, names)
+  await deployedSite?.close()
   const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
   writeFileSync(file, `${trace.join('\n')}\n`)
   console.log(`seed ${seed} ${broken.length === 0 ? 'passed' : `FAILED, see ${file}`}: ${summary}`)
   for (const [promise, found] of broken) console.log(`  not true: ${promise} (${found.length}), such as: ${found[0]}`)
   if (broken.length > 0) failed += 1
 }
-await site.close()
+await fixedSite?.close()
 console.log(`${to - from + 1 - failed} passed, ${failed} failed`)
 process.exitCode = failed > 0 ? 1 : 0

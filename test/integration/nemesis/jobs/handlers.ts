@@ -4,6 +4,8 @@ import type { TaskContext } from '../../../../src/index.ts'
 export interface Shared {
   readonly job: string
   readonly model: Blob
+  /** How long most items of a job with files take, in milliseconds. */
+  readonly fileMs: number
 }
 
 export interface Answer {
@@ -23,7 +25,7 @@ function answer(value: Answer['value'], context: TaskContext): Answer {
 }
 
 export async function file(photo: Blob, context: TaskContext): Promise<Answer> {
-  await pause(context.index === 20 ? 2000 : 40)
+  await pause(context.index === 20 ? 2000 : (context.shared as Shared).fileMs)
   const end = await (context.shared as Shared).model.slice(-1).text()
   return answer(new Blob([await photo.arrayBuffer(), end]), context)
 }

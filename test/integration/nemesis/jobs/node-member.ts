@@ -14,6 +14,12 @@ const HANDLERS = fileURLToPath(new URL('./node-handlers.ts', import.meta.url))
 const WITH_TSX = CLI.includes('--import') ? [] : ['--import', createRequire(import.meta.url).resolve('tsx')]
 const EXITS_WITHIN = 60_000
 
+export interface NodeProgram {
+  /** The arguments with which Node runs the command `tabkeeper`. */
+  readonly cli: readonly string[]
+  readonly handlers: string
+}
+
 /** The signal of each fault that strikes the member in Node. */
 export const NODE_FAULTS: Readonly<Record<string, NodeJS.Signals>> = {
   'kill Node': 'SIGKILL',
@@ -26,6 +32,9 @@ export class NodeMember {
   /** The number of tasks that its handlers have finished. */
   runs = 0
   isReady = false
+  /** Once this is set, the member is started again with it when it ends with `UpdateNeeded`. */
+  update: NodeProgram | null = null
+  #program: NodeProgram = { cli: [...WITH_TSX, ...CLI], handlers: HANDLERS }
   readonly #data = mkdtempSync(join(tmpdir(), 'tabkeeper-nemesis-'))
   readonly #onlog: (line: string) => void
   #link = ''
@@ -41,22 +50,34 @@ export class NodeMember {
     return existsSync(folder) ? readdirSync(folder).map((id) => `Node stores ${id}`) : []
   }
 
+  get isUpdated(): boolean {
+    return this.#program === this.update
+  }
+
   start(link = this.#link): void {
     this.#link = link
-    const args = ['work', HANDLERS, '--data', this.#data, '--queue', 'work', '--slots', '1', '--always-on']
-    const child = spawn(process.execPath, [...WITH_TSX, ...CLI, ...args], {
+    const { cli, handlers } = this.#program
+    let isOutdated = false
+    const args = ['work', handlers, '--data', this.#data, '--queue', 'work', '--slots', '1', '--always-on']
+    const child = spawn(process.execPath, [...cli, ...args], {
       env: { ...process.env, TABKEEPER_LINK: link },
     })
     this.#process = child
     for (const stream of [child.stdout, child.stderr])
       createInterface(stream).on('line', (line) => {
         this.isReady ||= line.startsWith('working')
+        isOutdated ||= line.includes('UpdateNeeded')
         if (line.startsWith('finished')) this.runs++
         else if (!line.startsWith('started')) this.#onlog(`Node ${line}`)
       })
     this.#exited = new Promise((resolve) =>
-      child.once('exit', (code, signal) => {
-        if (!child.killed || code) this.#onlog(`Node Ended: it has exited with ${code ?? signal}`)
+      child.once('close', (code, signal) => {
+        if (isOutdated && this.update !== null && !this.isUpdated) {
+          this.#onlog('Node is updated')
+          this.#program = this.update
+          // A fault that has ended the process starts the next one itself.
+          if (!child.killed) this.start()
+        } else if (!child.killed || code) this.#onlog(`Node Ended: it has exited with ${code ?? signal}`)
         resolve(true)
       }),
     )

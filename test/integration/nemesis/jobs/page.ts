@@ -8,6 +8,8 @@ export interface JobName {
   readonly id: string
   /** True if the page's Blobs died while it added the job. Inputs that were not stored yet then fail. */
   readonly mayLackInputs?: boolean
+  /** See `Shared.fileMs`. */
+  readonly fileMs?: number
 }
 
 const ITEMS = { file: 60, short: 1000 }
@@ -16,6 +18,7 @@ const queue = () => window.keeper.queue('work')
 let tabName = ''
 const say = (line: string): void => console.log(`${tabName} ${line}`)
 const onNotice = ({ code, message }: { code: string; message: string }): void => say(`${code}: ${message}`)
+const sayEnd = (error: KeeperError): void => say(`${error.code === 'UpdateNeeded' ? error.code : 'Ended'}: ${error}`)
 addEventListener('error', ({ message }) => say(`Uncaught: ${message}`))
 addEventListener('unhandledrejection', ({ reason }) => say(`Uncaught: ${reason}`))
 
@@ -61,7 +64,7 @@ export async function beMember({ name, server }: { name: string; server: string 
     queue().worker({ short }, { speculative: true }),
     ...(server ? [queue().serveGuests()] : []),
   ])
-  for (const { ended } of services) ended.catch((error) => say(`Ended: ${error}`))
+  for (const { ended } of services) ended.catch(sayEnd)
 }
 
 export const inviteMember = (): Promise<string> => window.keeper.invitation()
@@ -71,14 +74,32 @@ export const invite = (): Promise<string> =>
 
 export async function beGuest({ name, link }: { name: string; link: string }): Promise<void> {
   tabName = name
-  await window.tabkeeper.workFor(link, { file, short }, { slots: 2, onNotice })
+  const { ended } = await window.tabkeeper.workFor(link, { file, short }, { slots: 2, onNotice })
+  ended.catch((error: KeeperError) => say(`${error.code}: the guest has ended: ${error}`))
+}
+
+/** Resolves with true if the page was loaded after the deployment of `--deploy`. */
+export const isNextVersion = async (): Promise<boolean> => Reflect.get(window, 'isNextVersion') === true
+
+export async function write(name: string): Promise<void> {
+  await window.keeper.create(`/written/${name}`, null, { parents: true })
+}
+
+export async function written(): Promise<readonly string[]> {
+  await window.keeper.sync()
+  return childrenOf('/written')
 }
 
 export async function add(job: JobName): Promise<void> {
   await window.keeper.create(`/receipts/${job.id}`, null, { parents: true, ifMissing: true })
   const model = job.kind === 'file' ? new Blob([new Uint8Array(1_000_000), '!']) : null
-  await (await queue().map(job.kind, inputs(job), { id: job.id, maxCrashes: 100, shared: { job: job.id, model } }))
-    .added
+  await (
+    await queue().map(job.kind, inputs(job), {
+      id: job.id,
+      maxCrashes: 100,
+      shared: { job: job.id, model, fileMs: job.fileMs ?? 40 },
+    })
+  ).added
 }
 
 /** Waits for the job, and returns what is wrong with it. */

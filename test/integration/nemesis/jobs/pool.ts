@@ -25,6 +25,9 @@ export interface Tab {
   /** Ends when a fault ends the page. */
   readonly life: Lifetime
   isReady: boolean
+  isNextVersion: boolean
+  /** True if the page's user has been told that its version differs from the ensemble's. */
+  needsReload: boolean
 }
 
 export interface Device {
@@ -54,6 +57,8 @@ export class Pool {
   readonly trace: string[] = []
   /** Is called with each new line of `trace`. */
   ontrace: (line: string) => void = () => undefined
+  /** True once the site serves the next version. */
+  isDeployed = false
   readonly #began = performance.now()
   #link = ''
   #opened = 0
@@ -74,8 +79,27 @@ export class Pool {
   /** Handles a line of a console. Those of page.ts begin with the name of their tab. */
   #heard(line: string): void {
     this.log(line)
-    const isLive = ({ tabs }: Device): boolean => [...tabs].some(({ name }) => line.startsWith(`${name} `))
-    if (ALARMS.test(line) && (line.startsWith('Node ') || this.devices.some(isLive))) this.alarms.push(line)
+    const tab = this.tabs.find(({ name }) => line.startsWith(`${name} `))
+    const text = line.slice(line.indexOf(' ') + 1)
+    if (tab !== undefined && this.#noteOtherVersion(tab, text)) return
+    if (ALARMS.test(line) && (line.startsWith('Node ') || tab !== undefined)) this.alarms.push(line)
+    else if (tab !== undefined && text.startsWith('UpdateNeeded: ')) this.alarms.push(line)
+  }
+
+  /**
+   * Returns true if the deployment explains this error or notice, and then has the tab reloaded. An
+   * older page ends, and a newer guest is refused until the serving pages are newer too.
+   */
+  #noteOtherVersion(tab: Tab, text: string): boolean {
+    const isExplained = tab.isNextVersion
+      ? tab.device === this.guest && text.startsWith('Incompatible: ')
+      : this.isDeployed && text.startsWith('UpdateNeeded: ')
+    if (isExplained) tab.needsReload = true
+    return isExplained
+  }
+
+  get tabs(): readonly Tab[] {
+    return this.devices.flatMap(({ tabs }) => [...tabs])
   }
 
   get readyTabs(): readonly Tab[] {
@@ -104,16 +128,23 @@ export class Pool {
 
   /** Makes a loaded page a member or the guest, without waiting for that. */
   join(device: Device, page: JobPage): void {
-    const tab: Tab = { name: `${device.name}${++this.#opened}`, device, page, life: new Lifetime(), isReady: false }
+    const tab: Tab = {
+      name: `${device.name}${++this.#opened}`,
+      device,
+      page,
+      life: new Lifetime(),
+      isReady: false,
+      isNextVersion: false,
+      needsReload: false,
+    }
     device.tabs.add(tab)
     page.onerror = (error) => this.#heard(`${tab.name} Uncaught: ${error}`)
     const { name } = tab
-    const joined =
-      device === this.guest
-        ? this.call(tab, 'beGuest', { name, link: this.#link })
-        : this.call(tab, 'beMember', { name, server: this.server?.url })
-    void joined.then(() => {
-      tab.isReady = true
+    void this.call(tab, 'isNextVersion').then(async (answer) => {
+      tab.isNextVersion = answer?.value === true
+      if (device === this.guest) await this.call(tab, 'beGuest', { name, link: this.#link })
+      else await this.call(tab, 'beMember', { name, server: this.server?.url })
+      tab.isReady = !tab.needsReload
     })
   }
 
@@ -130,8 +161,9 @@ export class Pool {
   }
 
   /**
-   * Resolves with null if the call fails. Only the end of its page or its session excuses that, or
-   * the death of Blobs that the application itself holds: inputs to add, and results to read.
+   * Resolves with null if the call fails. Only the end of its page or its session excuses that, a
+   * deployment, or the death of Blobs that the application itself holds: inputs to add, and
+   * results to read.
    */
   async call<N extends Name>(
     tab: Tab,
@@ -147,6 +179,7 @@ export class Pool {
     if (typeof answer !== 'string') return answer as { value: Value<N> }
     if (tab.device.blobLosses > blobLosses && /^(BadArguments: .* cannot be read|Unreadable: )/.test(answer))
       return null
+    if (this.#noteOtherVersion(tab, answer)) return null
     const isAfterKill = performance.now() - (tab.device.networkKilledAt ?? -Infinity) < CRASH_FOLLOWS_WITHIN
     if (!tab.life.isOver && isAfterKill && answer.includes('process has crashed'))
       await this.abandon(tab.device, tab).close()

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../../../simulation/random.ts'
 import { within } from '../cluster.ts'
 import { type Report, until } from '../run.ts'
+import type { DeployedSite } from './deployed-site.ts'
 import { JOB_FAULTS } from './faults.ts'
 import { NODE_FAULTS } from './node-member.ts'
 import type { JobName } from './page.ts'
@@ -10,12 +11,15 @@ import type { Device, Pool, Tab, Value } from './pool.ts'
 
 /** Jobs end within this time after the last fault, and their files are gone after as much again. */
 const PATIENCE_MS = 120_000
+/** How long a user takes to press Reload. */
+const REACTION_MS = 1000
 
 class JobsRun {
   readonly #pool: Pool
   readonly #seed: number
   readonly #wrong: string[] = []
-  readonly counts = { faults: 0, jobs: 0, byGuest: 0 }
+  readonly #acknowledged: string[] = []
+  readonly counts = { faults: 0, jobs: 0, byGuest: 0, reloads: 0 }
   #phase: 'faults' | 'finishing' | 'over' = 'faults'
 
   constructor(pool: Pool, seed: number) {
@@ -39,10 +43,10 @@ class JobsRun {
   }
 
   /** Repeats a step on random pages until one has done it, as the guide advises. */
-  async #anywhere<N extends 'add' | 'check' | 'remove'>(
+  async #anywhere<N extends 'add' | 'check' | 'remove' | 'written'>(
     random: Random,
     step: N,
-    job: JobName,
+    job?: JobName,
   ): Promise<Value<N> | null> {
     const pool = this.#pool
     for (; this.#phase !== 'over' && pool.failures.length === 0; await sleep(300)) {
@@ -54,17 +58,83 @@ class JobsRun {
 
   async #work(kind: JobName['kind']): Promise<void> {
     const random = new Random(this.#seed, kind)
-    for (let round = 1; this.#phase === 'faults'; round++) {
+    for (let round = 1; this.#phase === 'faults' && this.#pool.failures.length === 0; round++) {
       const job = { kind, id: `${kind}-${round}` }
       const blobLosses = (): number => this.#pool.members.reduce((sum, device) => sum + device.blobLosses, 0)
       const before = blobLosses()
       await this.#anywhere(random, 'add', job)
-      const verdict = await this.#anywhere(random, 'check', { ...job, mayLackInputs: blobLosses() > before })
-      if (verdict === null) return
-      this.counts.jobs += 1
-      this.counts.byGuest += verdict.byGuest
-      this.#wrong.push(...verdict.wrong.map((what) => `${job.id}: ${what}`))
-      await this.#anywhere(random, 'remove', job)
+      await this.#finish(random, { ...job, mayLackInputs: blobLosses() > before })
+    }
+  }
+
+  async #finish(random: Random, job: JobName): Promise<void> {
+    const verdict = await this.#anywhere(random, 'check', job)
+    if (verdict === null) return
+    this.counts.jobs += 1
+    this.counts.byGuest += verdict.byGuest
+    this.#wrong.push(...verdict.wrong.map((what) => `${job.id}: ${what}`))
+    await this.#anywhere(random, 'remove', job)
+  }
+
+  /** Adds a slow job with files, and deploys the next version while it runs. One user then reloads. */
+  async #deploy(site: DeployedSite, after: number): Promise<void> {
+    const pool = this.#pool
+    const random = new Random(this.#seed, 'deployment')
+    const job: JobName = { kind: 'file', id: 'file-0', fileMs: 1500 }
+    await sleep(after)
+    await this.#anywhere(random, 'add', job)
+    pool.log('DEPLOYED')
+    site.deploy()
+    pool.isDeployed = true
+    if (pool.node) pool.node.update = site.nextNode
+    // A fault that has closed all tabs opens new ones anyway.
+    if (pool.readyTabs.length > 0) random.pick(pool.readyTabs).needsReload = true
+    await this.#finish(random, job)
+  }
+
+  /** Creates nodes on random pages until the deployment is complete, and notes the acknowledged ones. */
+  async #write(): Promise<void> {
+    const pool = this.#pool
+    const random = new Random(this.#seed, 'writes')
+    for (let count = 0; this.#phase !== 'over' && this.#outdated.length > 0; count++) {
+      const name = String(count)
+      if (pool.readyTabs.length > 0)
+        void pool.call(random.pick(pool.readyTabs), 'write', name).then((done) => done && this.#acknowledged.push(name))
+      await sleep(200)
+    }
+  }
+
+  /** The names of the tabs, and of the member in Node, that do not work with the next version yet. */
+  get #outdated(): string[] {
+    const { tabs, node } = this.#pool
+    const names = tabs.filter((tab) => !tab.isNextVersion || !tab.isReady || tab.needsReload).map(({ name }) => name)
+    return node?.isUpdated === false ? [...names, 'Node'] : names
+  }
+
+  async #checkDeployment(): Promise<Report['violations']> {
+    const pool = this.#pool
+    await until(PATIENCE_MS, async () => pool.failures.length > 0 || this.#outdated.length === 0)
+    const acknowledged = [...this.#acknowledged]
+    const written = (await within(PATIENCE_MS, this.#anywhere(new Random(this.#seed, 'written'), 'written'))) ?? []
+    pool.log(`${acknowledged.length} writes were acknowledged`)
+    return {
+      'every member and the guest end up working with the next version': this.#outdated,
+      'no acknowledged write is lost': acknowledged.filter((name) => !written.includes(name)),
+    }
+  }
+
+  /** Reloads the tabs of a device that need it, as their user would, for as long as `goesOn`. */
+  async #reloadWhile(device: Device, goesOn: () => boolean): Promise<void> {
+    const pool = this.#pool
+    while (goesOn()) {
+      const waiting = [...device.tabs].filter(({ needsReload }) => needsReload)
+      await sleep(waiting.length > 0 ? REACTION_MS : 100)
+      for (const tab of waiting) {
+        if (this.#phase === 'over') return
+        pool.log(`RELOAD ${tab.name}`)
+        this.counts.reloads += 1
+        await JOB_FAULTS['reload a tab']?.({ pool, device, tab, ms: 0 })
+      }
     }
   }
 
@@ -74,7 +144,8 @@ class JobsRun {
     const random = new Random(this.#seed, device.name)
     const own = names.filter((name) => !(name in NODE_FAULTS) && (name !== 'kill the server' || device === pool.guest))
     while (own.length > 0 && pool.failures.length === 0) {
-      await sleep(Math.min(random.int(3000, 13_000), Math.max(0, end - performance.now()) + 10))
+      const next = Math.min(performance.now() + random.int(3000, 13_000), end)
+      await this.#reloadWhile(device, () => performance.now() < next)
       if (performance.now() >= end) return
       await this.#strikeOnce(device, random.pick(own), random, [1000, 3000, 7000, 13_000])
     }
@@ -136,11 +207,13 @@ class JobsRun {
     return answers.flatMap((answer) => answer?.value ?? ['a page does not answer'])
   }
 
-  async play(seconds: number, names: readonly string[]): Promise<Report['violations']> {
+  async play(seconds: number, names: readonly string[], site: DeployedSite | null): Promise<Report['violations']> {
     const pool = this.#pool
     // Node attracts the copies of files, so even seeds test the browsers without it.
     await this.#start(pool.server !== null && this.#seed % 2 === 1)
-    const working = Promise.all([this.#work('file'), this.#work('short')])
+    const deploying = site && this.#deploy(site, (1000 * seconds) / 3)
+    const working = Promise.all([this.#work('file'), this.#work('short'), deploying])
+    const users = site ? [this.#write()] : []
     const end = performance.now() + 1000 * seconds
     try {
       await Promise.all([
@@ -150,7 +223,9 @@ class JobsRun {
         ),
       ])
       this.#phase = 'finishing'
+      users.push(...pool.devices.map((device) => this.#reloadWhile(device, () => this.#phase !== 'over')))
       const open = (await within(PATIENCE_MS, working)) ? [] : [...(await this.#askAll('reasons')), 'a call waits']
+      const ofDeployment = site && (await this.#checkDeployment())
       let left: string[] = []
       if (open.length === 0 && pool.failures.length === 0)
         await until(PATIENCE_MS, async () => {
@@ -165,22 +240,30 @@ class JobsRun {
         'no call fails on a healthy page': [...pool.failures],
         'no page has an uncaught error, reports damage or loses its worker': [...pool.alarms],
         'nothing is left of deleted jobs': left,
+        ...ofDeployment,
       }
     } finally {
       this.#phase = 'over'
+      await Promise.all(users)
     }
   }
 }
 
-/** Runs jobs under the faults of these names for this many seconds. */
-export async function runJobs(pool: Pool, seed: number, seconds: number, names: readonly string[]): Promise<Report> {
+/** Runs jobs under the faults of these names for this many seconds. `site` is deployed meanwhile. */
+export async function runJobs(
+  pool: Pool,
+  seed: number,
+  seconds: number,
+  names: readonly string[],
+  site: DeployedSite | null,
+): Promise<Report> {
   const run = new JobsRun(pool, seed)
   try {
-    const violations = await run.play(seconds, names)
-    const { faults, jobs, byGuest } = run.counts
+    const violations = await run.play(seconds, names, site)
+    const { faults, jobs, byGuest, reloads } = run.counts
     return {
       violations,
-      summary: `${faults} faults, ${jobs} jobs, ${byGuest} items by the guest, ${pool.node?.runs ?? 0} runs in Node`,
+      summary: `${faults} faults, ${jobs} jobs, ${byGuest} items by the guest, ${pool.node?.runs ?? 0} runs in Node${site ? `, ${reloads} reloads for the update` : ''}`,
       trace: pool.trace,
     }
   } finally {
