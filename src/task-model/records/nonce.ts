@@ -1,6 +1,6 @@
 /*
- * The codec of the stored field `nonce`: `<series>[~][!][-<inputDigest>][-<call>]`. Add nothing to it:
- * a new fact gets a field of its own.
+ * The codec of the stored field `nonce`: `<series>[~][!][-<inputDigest>][-<call>]`. Add nothing to
+ * it: a new fact gets a field of its own.
  */
 import { fnv1a } from '../../recipes/hash.ts'
 

@@ -125,11 +125,7 @@ function parseStored<T>(parse: () => T): T {
   try {
     return parse()
   } catch (cause) {
-    throw new KeeperError(
-      'MarshallingError',
-      'a value of this task cannot be read: it is damaged, or a newer version wrote it',
-      { cause },
-    )
+    throw new KeeperError('MarshallingError', 'a value of this task cannot be read: it is damaged', { cause })
   }
 }
 
