@@ -455,9 +455,7 @@ export class Client implements ZnodeClient {
       const end = { code, reason: typeof reason === 'string' ? reason : reason.message } as const
       const closeCall = this.#requests.prepare({ kind: 'closeSession' }, { write: true, read: () => undefined })
       const close = (): Promise<void> => this.#session.close(closeCall, closeCall.promise, end)
-      const requeue = requeueOf.get(this)
-      const requeued = requeue && this.#gate?.closing(requeue)
-      this.#closing = requeued?.then(close) ?? close()
+      this.#closing = this.#gate?.closing(requeueOf.get(this))?.then(close) ?? close()
     }
     return this.#closing
   }

@@ -22,8 +22,8 @@ export interface CallGate {
   submit(call: PendingCall, request: Request): void
   /** Called when the session has gained an identity, and with it perhaps new rights. */
   credentialsAdded(): void
-  /** Returns a promise if a session that runs tasks must wait for it before it closes. */
-  closing(requeue: Requeue): Promise<void> | null
+  /** Returns a promise if the session must wait before it closes. `requeue` is set if it runs tasks. */
+  closing(requeue: Requeue | undefined): Promise<void> | null
 }
 
 export interface ClientOptions {

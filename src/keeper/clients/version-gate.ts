@@ -23,8 +23,8 @@ import { sessionIsOver } from '../../recipes/retry.ts'
 
 const ROOT = '/tk'
 const VERSION_NODE = `${ROOT}/version`
-/** How long an outdated keeper may take to find the tasks that it requeues, in milliseconds. */
-const REQUEUE_WITHIN = 3000
+/** How long `close` waits for held calls, or for the requeueing of tasks, in milliseconds. */
+const CLOSE_WITHIN = 3000
 
 /** What a session knows about the znode. `denied` means that the server refuses access to it. */
 type Stored =
@@ -65,6 +65,8 @@ export class VersionGate implements CallGate {
     this.#isOnZooKeeper = parts.isOnZooKeeper
     client.onState(({ state }) => {
       if (state === 'connected') this.#isOnZooKeeper = client.additions === 0
+      // The event may be missed meanwhile, so later writes wait for a read on the next connection.
+      if (state === 'suspended' && this.#stored.kind === 'current') this.#stored = { kind: 'unknown' }
       if (state !== 'suspended') this.#update()
     })
   }
@@ -86,10 +88,13 @@ export class VersionGate implements CallGate {
     if (this.#stored.kind === 'denied') this.#changed()
   }
 
-  closing(requeue: Requeue): Promise<void> | null {
-    if (this.#stored.kind !== 'higher') return null
-    const requeued = requeue((call) => this.#own(call), this.#stored.raisedAt)
-    return unlessAborted(requeued, AbortSignal.timeout(REQUEUE_WITHIN)).catch(swallow())
+  closing(requeue: Requeue | undefined): Promise<void> | null {
+    const bounded = (pending: Promise<void>): Promise<void> =>
+      unlessAborted(pending, AbortSignal.timeout(CLOSE_WITHIN)).catch(swallow())
+    if (this.#stored.kind === 'higher')
+      return requeue === undefined ? null : bounded(requeue((call) => this.#own(call), this.#stored.raisedAt))
+    // Calls that were made before `close` are sent before it, as they are without a gate.
+    return this.#held.length > 0 && this.#parts.client.state === 'connected' ? bounded(this.checked) : null
   }
 
   /** True if writes may pass. An ended session rejects them itself. */
@@ -127,14 +132,15 @@ export class VersionGate implements CallGate {
     }
   }
 
-  /** Awaits a step. After a conflict or a lost reply, the znode is read again. */
+  /** Awaits a step. After a conflict, a lost reply or an overload, the znode is read again. */
   async #attempt(step: Promise<void>): Promise<void> {
     try {
       await step
     } catch (error) {
       if (this.#parts.client.endError !== null) return
       if (sessionIsOver(error)) throw error
-      if (hasCode(error, 'ConnectionLoss', 'NodeExists', 'BadVersion', 'NoNode')) return
+      if (hasCode(error, 'ConnectionLoss', 'OperationTimeout', 'ThrottledOp', 'NodeExists', 'BadVersion', 'NoNode'))
+        return
       this.#stored = { kind: 'denied' }
       if (this.#held.length > 0)
         warnOnce(`this client cannot record its version, so older ones keep running: allow access to ${VERSION_NODE}`)

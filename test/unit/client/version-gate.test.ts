@@ -48,6 +48,31 @@ test('the version is stored before the first write below /tk, and later calls ke
   expect((await other.exists('/own'))?.mzxid).toBeGreaterThan(seen?.czxid ?? Number.POSITIVE_INFINITY)
 })
 
+test('calls that wait for the version are sent before the session closes', async () => {
+  const { client } = await gated()
+  await Promise.all([client.create('/tk/a'), client.create('/own'), client.close()])
+  expect((await other.getChildren('/')).children).toContain('own')
+})
+
+test('a write that is made during an outage is not sent if the number has risen meanwhile', async () => {
+  const { client, found } = await gated()
+  await client.create('/tk/record', 'old')
+  const suspended = new Promise((resolve) => client.onState(resolve))
+  // The number rises after the connection has broken, and before the client is back.
+  server.stop()
+  await suspended
+  const write = codeOf(client.setData('/tk/record', 'damaged'))
+  server.start()
+  const newer = Client.connect(server.connect, options)
+  await newer.setData(NODE, String(VERSION + 1))
+  await vi.waitFor(async () => {
+    await options.clock.advance(100)
+    expect(found).toEqual([VERSION + 1])
+  })
+  await client.close(new KeeperError('UpdateNeeded'))
+  expect([await write, textOrEmpty((await newer.getData('/tk/record')).data)]).toEqual(['UpdateNeeded', 'old'])
+})
+
 test('concurrent clients raise a lower number once, and store it again if it is deleted', async () => {
   await store(VERSION - 1)
   const both = await Promise.all([gated(), gated()])
