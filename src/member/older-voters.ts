@@ -1,6 +1,5 @@
 import { VERSION } from '../base/build.ts'
-import type { EnsembleId, ReplicaId } from '../base/ids.ts'
-import { isWitness } from '../base/witness-id.ts'
+import type { ReplicaId } from '../base/ids.ts'
 import type { StateChange } from '../replica/api.ts'
 import type { Signal } from '../signaling/signal.ts'
 
@@ -14,8 +13,8 @@ interface OlderVoter {
   readonly heardAt: number
   /** The name of its device, if it has sent one. A replica without data cannot look it up. */
   device: string | undefined
-  /** True if it has announced that it ends. */
-  ends: boolean
+  /** True while it announces that it leads, which it may do with a signaling server's vote. */
+  leads: boolean
 }
 
 /**
@@ -24,15 +23,14 @@ interface OlderVoter {
  * it may advise `recover`, which would needlessly start a new ensemble from a copy of the data.
  */
 export class OlderVoters {
-  readonly #ensemble: EnsembleId
   readonly #voters = new Map<ReplicaId, OlderVoter>()
   /** When the replica lost its leader, or null while it has one. */
   #lookingSince: number | null
-  #onlyServerVotes = false
+  /** The replicas that may be needed to elect a leader. Empty if this replica has no data. */
+  #electorate: readonly ReplicaId[] = []
   #reported: ReplicaId | null = null
 
-  constructor(ensemble: EnsembleId, now: number) {
-    this.#ensemble = ensemble
+  constructor(now: number) {
     this.#lookingSince = now
   }
 
@@ -43,27 +41,29 @@ export class OlderVoters {
       return
     }
     if ('stands' in signal && !this.#voters.has(from))
-      this.#voters.set(from, { heardAt: now, device: undefined, ends: false })
+      this.#voters.set(from, { heardAt: now, device: undefined, leads: false })
     const voter = this.#voters.get(from)
     if (voter === undefined) return
     if (signal.kind === 'outdated') voter.device = signal.device?.replace(/\p{Cc}/gu, ' ')
-    if (signal.kind === 'outdated' || signal.kind === 'bye') voter.ends = true
+    if (signal.kind === 'outdated' || signal.kind === 'bye') voter.leads = false
+    else if ('stands' in signal) voter.leads = signal.stands === 'leads'
   }
 
   changed({ role, serving, electorate }: StateChange, now: number): void {
     this.#lookingSince = role === 'looking' ? (this.#lookingSince ?? now) : null
-    this.#onlyServerVotes = electorate.length > 0 && electorate.every((id) => isWitness(this.#ensemble, id))
+    this.#electorate = electorate
     if (!serving) return
     this.#voters.clear()
     this.#reported = null
   }
 
   /**
-   * An older member that may keep this replica from finding a leader. One that has ended still has
-   * its vote, but it no longer uses that of a signaling server.
+   * An older member that may keep this replica from finding a leader. Its own claim to a vote may
+   * come from an outdated log, so it counts only if this replica's log does not contradict it.
    */
   get voter(): ReplicaId | null {
-    for (const [id, { ends }] of this.#voters) if (!ends || !this.#onlyServerVotes) return id
+    for (const [id, { leads }] of this.#voters)
+      if (leads || this.#electorate.length === 0 || this.#electorate.includes(id)) return id
     return null
   }
 

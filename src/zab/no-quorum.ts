@@ -45,7 +45,7 @@ export function reportNoQuorum(peer: Peer, role: Looking, orders: Order[]): void
 function describeMissing(peer: Peer, config: Config, away: readonly ReplicaId[]): string {
   // No leader of this version is known yet, so the voters have probably ended to be updated.
   if (formatOf(config) < peer.options.format)
-    return `This release has not written yet, and waits for the vote of replica ${away.join(', ')}. Open or reload the page there, or update that program.`
+    return `This release has not written yet, and waits for the vote of replica ${away.join(', ')}. Open or reload the page there, or update that program. If that device is lost, see the manual's page on disasters.`
   if (config.voters.length > 1 || (config.oldVoters !== null && config.oldVoters.length > 1))
     return `${away.length} of ${votersOf(config).length} voters are away (replicas ${away.join(', ')}): nothing can be written until a majority is here.`
   const { lastFollowed } = peer
