@@ -24,10 +24,7 @@ const TIMER_LATE_MAX = 2000
 const TIMER_MAX: number = 2 ** 31 - 1
 
 interface TimerState {
-  /**
-   * The version of the lease's node that this timer belongs to. Older Tabkeeper versions acquire
-   * leases without replacing the timer.
-   */
+  /** The version of the lease's node that this timer belongs to. It counts for no other. */
   readonly version: number
   readonly hasFired: boolean
 }

@@ -40,7 +40,7 @@ export interface SignalOptions extends SignalLimits {
    * takes longer than 10 s.
    *
    * `route` is the hash of the ensemble's name that {@link routeOf} returns. The page supplies it,
-   * and it is null for a page of an older release.
+   * and it is null if the address has none.
    *
    * @defaultValue every request is accepted
    */

@@ -11,11 +11,8 @@ export interface Balancer {
 }
 
 /** Runs nginx with the configuration of the guide, without TLS, before these ports. */
-export async function startNginx(
-  ports: readonly number[],
-  balance: 'hash' | 'round robin',
-  guide = /```nginx\n(.*?)```/s.exec(readFileSync(GUIDE, 'utf8'))?.[1] ?? '',
-): Promise<Balancer> {
+export async function startNginx(ports: readonly number[], balance: 'hash' | 'round robin'): Promise<Balancer> {
+  const guide = /```nginx\n(.*?)```/s.exec(readFileSync(GUIDE, 'utf8'))?.[1] ?? ''
   const [folder, port] = [mkdtempSync(join(tmpdir(), 'tabkeeper-nginx-')), await freePort()]
   const site = guide
     .replace(/( *server \S+:8787 (.*);\n)+/, (_, __, terms) =>
