@@ -40,7 +40,7 @@ async function deployAgain(page: Page): Promise<string[]> {
     }
   })
   await page.context().route('**/next-deployment/*', (route, request) => {
-    const file = new URL(`../../lib/min/${basename(request.url())}`, import.meta.url)
+    const file = new URL(`../../lib/${basename(request.url())}`, import.meta.url)
     return route.fulfill({ path: fileURLToPath(file) })
   })
   const missed: string[] = []
@@ -113,10 +113,14 @@ test('idle pages use every feature after their scripts were removed from the sit
   }
 })
 
-test('an idle tab without signaling uses every feature after a deployment', async ({ tabs }) => {
-  const [page] = (await tabs(1)) as [Page]
+test('an idle tab without signaling links to a tab of the next deployment', async ({ tabs }) => {
+  const [page, other] = (await tabs(2)) as [Page, Page]
   await open(page, 'deployed', LONG_SESSION)
   const missed = await deployAgain(page)
   expect(await runFeatures(page, 'a')).toEqual(USED)
+  await other.evaluate(async (path) => {
+    window.tabkeeper = await import(path)
+  }, '/next-deployment/index.js')
+  await open(other, 'deployed')
   expect(missed).toEqual([])
 })

@@ -4,6 +4,8 @@ import type { Readable } from 'node:stream'
 import { CLI } from '../../fixtures/prebuilt.ts'
 
 export interface CommandOptions {
+  /** The file to run instead of today's command. */
+  readonly cli?: string
   readonly env?: Record<string, string>
   /**
    * Limits the size of its files (in blocks of 512 bytes, or 1024 in some shells), so that its disk
@@ -21,8 +23,8 @@ export class Command {
   /** What the process has written to both of its streams, in order. */
   output = ''
 
-  constructor(args: readonly string[], { env = {}, blocksMax, through = [] }: CommandOptions = {}) {
-    const command = [...through, process.execPath, ...CLI, ...args]
+  constructor(args: readonly string[], { env = {}, cli, blocksMax, through = [] }: CommandOptions = {}) {
+    const command = [...through, process.execPath, ...(cli === undefined ? CLI : [cli]), ...args]
     const [file = '', ...rest] =
       blocksMax === undefined ? command : ['sh', '-c', `ulimit -f ${blocksMax}; exec "$@"`, 'sh', ...command]
     this.#child = spawn(file, rest, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
