@@ -147,6 +147,8 @@ export function followJob<Out>(queue: string, results: boolean): Follower<JobSta
     const concerns = (path: string, type: string): boolean => {
       const name = path.slice(path.lastIndexOf('/') + 1)
       if (type === 'NodeDeleted' && name === stored) deletions += 1
+      // The queue's own node lists the paused jobs.
+      if (path === `${QUEUES}/${queue}`) return true
       return name === stored || name.startsWith(`${stored}:`) || name === `${queue}~${stored}`
     }
     const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)

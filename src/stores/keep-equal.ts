@@ -1,6 +1,6 @@
 import { equalBytes } from '../base/bytes.ts'
 
-const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> =>
+export const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 
 export const isSameBytes = (one: unknown, other: unknown): boolean =>
@@ -21,8 +21,10 @@ export function keepEqual<T>(previous: unknown, next: T): T {
   }
   if (!isPlain(previous) || !isPlain(next)) return next
   const merged = Object.entries(next).map(([name, value]) => [name, keepEqual(previous[name], value)] as const)
+  // The order of the keys counts, because JSON preserves it and pages show it.
+  const names = Object.keys(previous)
   const isSame =
-    Object.keys(previous).length === merged.length &&
-    merged.every(([name, value]) => Object.hasOwn(previous, name) && Object.is(value, previous[name]))
+    names.length === merged.length &&
+    merged.every(([name, value], at) => name === names[at] && Object.is(value, previous[name]))
   return (isSame ? previous : Object.fromEntries(merged)) as T
 }

@@ -25,21 +25,30 @@ export interface Store<S> {
 
 /** Runs one source while it is in use, and a new one when it is used again. */
 export class LazySource<S extends Standing, T extends Source<S> = Source<S>> {
-  readonly #sources = new SourceMap()
+  readonly #sources: SourceMap
+  readonly #key: string
   readonly #initial: S
   readonly #make: () => T
 
-  constructor(initial: S, make: () => T) {
+  /** Stores with the same `sources` and `key` share their source. */
+  constructor(initial: S, make: () => T, sources: SourceMap = new SourceMap(), key = '') {
+    this.#sources = sources
+    this.#key = key
     this.#initial = initial
     this.#make = make
   }
 
   get state(): S {
-    return (this.#sources.find('')?.state as S | undefined) ?? this.#initial
+    return (this.#sources.find(this.#key)?.state as S | undefined) ?? this.#initial
+  }
+
+  /** True while no subscriber or write uses the source. */
+  get isIdle(): boolean {
+    return this.#sources.find(this.#key)?.isIdle ?? true
   }
 
   hold(listener?: () => void): readonly [T, release: () => void] {
-    return this.#sources.hold('', this.#make, listener)
+    return this.#sources.hold(this.#key, this.#make, listener)
   }
 
   /** Calls `run` with a part of the state, now and whenever that part has another identity. */

@@ -20,16 +20,54 @@ const [keeper = '', useStore = '', vueApp = '', svelteApp = ''] = blocksOf(
 const pageOf = (script: string): string =>
   `<!doctype html><link rel="icon" href="data:,"><main></main><script type="module">${script}</script>`
 
+/** Forms whose fields have no initial value. Svelte writes such fields back when it mounts them. */
+const SVELTE_FORM = `<script>
+  import { valueStore } from 'tabkeeper/stores'
+  import { keeper } from './app-keeper'
+  const prefs = valueStore(keeper, '/prefs', {})
+  const volume = valueStore(keeper, '/volume', null)
+</script>
+<label>Compact <input type="checkbox" bind:checked={$prefs.compact} /></label>
+<label>Name <input bind:value={$prefs.name} /></label>
+<label>Volume <input type="range" bind:value={$volume} /></label>`
+
+const VUE_FORM = `<script setup>
+import { valueStore } from 'tabkeeper/stores'
+import { computed } from 'vue'
+import { keeper } from './app-keeper'
+import { useStore } from './use-store'
+const [prefsStore, volumeStore] = [valueStore(keeper, '/prefs', {}), valueStore(keeper, '/volume', null)]
+const [prefs, level] = [useStore(() => prefsStore), useStore(() => volumeStore)]
+const field = (key) => computed({ get: () => prefs.value[key], set: (to) => prefsStore.set({ ...prefs.value, [key]: to }) })
+const [compact, name] = [field('compact'), field('name')]
+const volume = computed({ get: () => level.value, set: volumeStore.set })
+</script>
+<template>
+  <label>Compact <input type="checkbox" v-model="compact" /></label>
+  <label>Name <input v-model="name" /></label>
+  <label>Volume <input type="range" v-model.number="volume" /></label>
+</template>`
+
+const vuePage = (file: string): string =>
+  pageOf(`import { createApp } from 'vue'; import App from './${file}'; createApp(App).mount('main')`)
+const sveltePage = (file: string): string =>
+  pageOf(
+    `import { mount } from 'svelte'; import App from './${file}'; mount(App, { target: document.querySelector('main') })`,
+  )
+
 const FILES: Readonly<Record<string, string>> = {
   'app-keeper.ts': keeper,
   'use-store.ts': useStore,
   'App.vue': vueApp,
   'App.svelte': svelteApp,
   'tsconfig.json': '{ "compilerOptions": { "verbatimModuleSyntax": true } }',
-  'Vue.html': pageOf("import { createApp } from 'vue'; import App from './App.vue'; createApp(App).mount('main')"),
-  'Svelte.html': pageOf(
-    "import { mount } from 'svelte'; import App from './App.svelte'; mount(App, { target: document.querySelector('main') })",
-  ),
+  'Form.vue': VUE_FORM,
+  'Form.svelte': SVELTE_FORM,
+  'Vue.html': vuePage('App.vue'),
+  'Svelte.html': sveltePage('App.svelte'),
+  'VueForm.html': vuePage('Form.vue'),
+  'SvelteForm.html': sveltePage('Form.svelte'),
+  'Writer.html': pageOf("import { keeper } from './app-keeper'; window.keeper = keeper"),
 }
 
 let server: PreviewServer | undefined
@@ -43,7 +81,7 @@ test.beforeAll(async () => {
   mkdirSync(root, { recursive: true })
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(root, name), text)
   const config: InlineConfig = { root, configFile: false, logLevel: 'error', preview: { host: '127.0.0.1', port: 0 } }
-  const input = [join(root, 'Vue.html'), join(root, 'Svelte.html')]
+  const input = Object.keys(FILES).flatMap((name) => (name.endsWith('.html') ? join(root, name) : []))
   await build({ ...config, plugins: [vue(), svelte({ configFile: false })], build: { rolldownOptions: { input } } })
   server = await preview(config)
 })
@@ -80,6 +118,27 @@ for (const framework of ['Vue', 'Svelte']) {
     await b.getByLabel('Title').fill('Done')
     await expect(field).toHaveValue('Done')
     expect(await setbacks.jsonValue()).toEqual(['Done'])
+  })
+
+  test(`${framework}: a form leaves the stored values alone when it mounts`, async ({ openPage }) => {
+    const writer = await openPage(urlOf('Writer'))
+    const stored = () =>
+      writer.evaluate(async () => {
+        await window.keeper.sync()
+        const nodes = await Promise.all(['/prefs', '/volume'].map((path) => window.keeper.getData(path)))
+        return nodes.map(({ data, stat }) => `${new TextDecoder().decode(data ?? undefined)} ${stat.version}`)
+      })
+    await writer.waitForFunction(() => window.keeper !== undefined)
+    await writer.evaluate(async () => {
+      await window.keeper.create('/prefs', '{"compact":true,"name":"Ann","city":"Oslo"}')
+      await window.keeper.create('/volume', '10')
+    })
+    const form = await openPage(urlOf(`${framework}Form`))
+    await expect(form.getByLabel('Compact')).toBeChecked()
+    await expect(form.getByLabel('Name')).toHaveValue('Ann')
+    await expect(form.getByLabel('Volume')).toHaveValue('10')
+    await form.getByLabel('Compact').uncheck()
+    await expect.poll(stored).toEqual(['{"compact":false,"name":"Ann","city":"Oslo"} 1', '10 0'])
   })
 
   test(`${framework}: both tabs follow a job, also after a reload and a change of its id`, async ({ openPage }) => {

@@ -136,6 +136,17 @@ test('a change made while the session is over is written in the next one', async
   expect(page.now[0]).toBe('read')
 })
 
+test('a plain value from an ended session does not replace what another page has written since', async () => {
+  const [a, b] = [await stage.keeper(), await stage.keeper()]
+  const page = await stage.show(a, () => useValue('/draft', ''))
+  a.tab.expire()
+  const written = b.create('/draft', '"saved by Bob"')
+  act(() => expect(page.now[1]('typed on a train')).toBeUndefined())
+  await stage.until(written)
+  await stage.pass(30_000)
+  expect([page.now[0], page.now[2].error]).toMatchObject(['saved by Bob', { code: 'BadVersion' }])
+})
+
 test('a change is written although its component unmounts immediately', async () => {
   const a = await stage.keeper()
   const page = await stage.show(a, () => useValue('/last', ''))
@@ -153,10 +164,10 @@ test('a change that is made as soon as the last one is written is written, too',
   // React renders in a microtask after a change, and so do the effects that follow.
   const goOn = (): void =>
     queueMicrotask(() => {
-      if (value.state.value === 1 && !value.state.isSaving) void value.write(() => 2)
+      if (value.state.value === 1 && !value.state.isSaving) void value.write({ kind: 'set', apply: () => 2 })
     })
   const [, release] = new SourceMap().hold('value', () => value, goOn)
-  await stage.until(value.write(() => 1))
+  await stage.until(value.write({ kind: 'set', apply: () => 1 }))
   await stage.pass()
   expect(value.state).toMatchObject({ value: 2, isSaving: false })
   expect(new TextDecoder().decode((await stage.until(keeper.getData('/step'))).data ?? undefined)).toBe('2')

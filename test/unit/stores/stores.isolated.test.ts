@@ -95,7 +95,7 @@ test('typing is never set back, whatever the pauses, also across sessions', asyn
           await tabs.pass(1)
         }
         typed.push(`${store.state}x`)
-        store.set(`${store.state}x`)
+        void store.set(`${store.state}x`)
         for (let turn = 0; step !== 'expire' && turn < step * 5; turn++) await Promise.resolve()
       }
       await tabs.pass(2000)
@@ -109,7 +109,7 @@ test('typing is never set back, whatever the pauses, also across sessions', asyn
 test('no update of two pages is lost, also without subscribers and with a mutating function', async () => {
   const stores = [a, b].map((page) => valueStore<number[]>(page, '/list', []))
   for (const [at, store] of [...stores, ...stores].entries())
-    store.update((list) => {
+    void store.update((list) => {
       list.push(at)
       return list
     })
@@ -124,7 +124,7 @@ test('a field that is bound by mutation is written, and rolls back if the write 
   record(store.status)
   for (const name of ['Bob', 'x'.repeat(2 ** 21)]) {
     store.state.name = name
-    store.set(store.state)
+    void store.set(store.state)
     await tabs.pass(200)
   }
   expect(seen.map(({ name }) => name.slice(0, 3))).toEqual(['Ann', 'Bob', 'xxx', 'Bob'])
@@ -153,7 +153,7 @@ test('a failed write that no subscriber of the status sees is an unhandled rejec
   const store = valueStore(a, '/big', '')
   record(store)
   const errors = await escaping('unhandledRejection', async () => {
-    store.set('x'.repeat(2 ** 21))
+    void store.set('x'.repeat(2 ** 21))
     await tabs.pass(200)
   })
   expect(errors).toMatchObject([{ code: 'TooLarge' }])
@@ -164,12 +164,12 @@ test('a failed write is reported once, although a later change clears the error'
   const errors = await escaping('unhandledRejection', async () => {
     record(store)
     await tabs.pass(100)
-    store.set('x'.repeat(2 ** 21))
-    store.set('queued')
+    void store.set('x'.repeat(2 ** 21))
+    void store.set('queued')
     // This change is made while the queued one is being written.
     const create = a.create.bind(a)
     vi.spyOn(a, 'create').mockImplementation((path, data, options) => {
-      if (data === '"queued"') store.set('last')
+      if (data === '"queued"') void store.set('last')
       return create(path, data, options)
     })
     await tabs.pass(200)
@@ -178,13 +178,161 @@ test('a failed write is reported once, although a later change clears the error'
   expect(await stored('/big')).toBe('"last"')
 })
 
-test('a write that replaces undecodable data is not reported as failed', async () => {
+test('neither set nor update replaces data that cannot be decoded, and the failed load is reported', async () => {
   await tabs.until(b.create('/n', 'not JSON'))
+  const store = valueStore(a, '/n', 0)
   const errors = await escaping('unhandledRejection', async () => {
-    valueStore(a, '/n', 0).set(1)
+    record(store)
+    await tabs.pass(100)
+    for (const write of [() => store.set(1), () => store.update((n) => n + 1)])
+      await expect(tabs.until(write())).rejects.toThrow(/is not JSON.*delete that node first/)
+  })
+  expect([errors, await stored('/n')]).toMatchObject([[{ code: 'MarshallingError' }], 'not JSON'])
+})
+
+test('a keeper that does not open is reported, unless the status has a subscriber', async () => {
+  const errors = await escaping('unhandledRejection', async () => {
+    record(valueStore(Promise.reject(new Error('unseen')), '/n', 0))
+    const watched = valueStore(Promise.reject(new Error('shown')), '/n', 0)
+    record(watched)
+    record(watched.status)
+    await tabs.pass(100)
+  })
+  expect(errors).toMatchObject([{ message: 'unseen' }])
+})
+
+test('a set from before the first read keeps the stored value, and rejects', async () => {
+  await tabs.until(b.create('/todos', '["milk"]'))
+  const store = valueStore<string[]>(a, '/todos', [])
+  record(store)
+  const early = [store.set(['eggs']), store.set(['eggs', 'tea']), store.update((list) => [...list, 'rye'])]
+  expect(await tabs.until(Promise.allSettled(early))).toMatchObject([
+    { reason: { code: 'BadVersion' } },
+    { reason: { code: 'BadVersion' } },
+    { status: 'fulfilled' },
+  ])
+  expect([store.state, store.status.state.error]).toMatchObject([['milk', 'rye'], { code: 'BadVersion' }])
+  await tabs.until(store.set([]))
+  expect(await stored('/todos')).toBe('[]')
+})
+
+test('an early set is refused behind an early update too', async () => {
+  await tabs.until(b.create('/todos', '["milk"]'))
+  const store = valueStore<string[]>(a, '/todos', [])
+  const early = [store.update((list) => [...list, 'rye']), store.set(['rye', 'eggs'])]
+  expect(await tabs.until(Promise.allSettled(early))).toMatchObject([{}, { reason: { code: 'BadVersion' } }])
+  expect(await stored('/todos')).toBe('["milk","rye"]')
+})
+
+test.each([
+  [{}, { compact: false }, '{"compact":true,"language":"de"}'],
+  [null, 50, '10'],
+  [true, true, 'false'],
+])(
+  'a form that mounts on %j and sets %j leaves the stored value alone, without an error',
+  async (initial, value, json) => {
+    await tabs.until(b.create('/form', json))
+    const store = valueStore<unknown>(a, '/form', initial)
+    const errors = await escaping('unhandledRejection', async () => {
+      record(store)
+      void store.set(value)
+      await tabs.pass(200)
+    })
+    expect([errors, store.status.state.error, await stored('/form')]).toEqual([[], null, json])
+    expect(store.state).toEqual(JSON.parse(json))
+  },
+)
+
+test('the last set of two connected pages wins, and so does the last through two stores of one page', async () => {
+  const [one, two, other] = [valueStore(a, '/f', ''), valueStore(a, '/f', ''), valueStore(b, '/f', '')]
+  for (const store of [one, two, other]) record(store)
+  await tabs.pass(100)
+  await tabs.until(Promise.all([one.set('here'), other.set('there')]))
+  await tabs.until(Promise.all([one.set('first'), two.set('second'), one.set('last')]))
+  await tabs.pass(100)
+  expect([await stored('/f'), one.state, two.state, other.state]).toEqual(['"last"', 'last', 'last', 'last'])
+})
+
+test('a store without a subscriber replaces its own value, and data that was deleted on purpose', async () => {
+  await tabs.until(b.create('/n', 'not JSON'))
+  const watched = valueStore(a, '/n', 0)
+  record(watched.status)
+  await tabs.pass(100)
+  await tabs.until(a.delete('/n').then(() => watched.set(1)))
+  const lone = valueStore(a, '/lone', 0)
+  for (const n of [1, 2]) {
+    await tabs.until(lone.set(n))
+    await tabs.pass(100)
+  }
+  expect([await stored('/n'), await stored('/lone')]).toEqual(['1', '2'])
+})
+
+test('text that is typed while the store loads, and a default that is too large, are reported', async () => {
+  await tabs.until(b.create('/form', '{"city":"Oslo"}'))
+  let opened = (_: Page): void => undefined
+  const errors = await escaping('unhandledRejection', async () => {
+    const form = valueStore(
+      new Promise<Page>((resolve) => {
+        opened = resolve
+      }),
+      '/form',
+      {},
+    )
+    record(form)
+    await new Promise((resolve) => setTimeout(resolve, 5))
+    void form.set({ name: 'A' })
+    opened(a)
+    await tabs.pass(200)
+    const big = valueStore<string | null>(a, '/big', null)
+    record(big)
+    void big.set('x'.repeat(2 ** 21))
     await tabs.pass(200)
   })
-  expect([errors, await stored('/n')]).toEqual([[], '1'])
+  expect(errors).toMatchObject([{ code: 'BadVersion' }, { code: 'TooLarge' }])
+})
+
+test('an edit right after a mount that has set the stored value is written', async () => {
+  await tabs.until(b.create('/dark', 'false'))
+  const store = valueStore<boolean | null>(a, '/dark', null)
+  record(store)
+  await tabs.until(Promise.all([store.set(false), store.set(true)]))
+  expect(await stored('/dark')).toBe('true')
+})
+
+test('an update that throws does not drop its neighbours', async () => {
+  const cart = valueStore<string[]>(a, '/cart', [])
+  const add = (article: string): Promise<void> =>
+    cart.update((list) => {
+      if (article === 'cake') throw new Error('sold out')
+      return [...list, article]
+    })
+  const outcomes = await tabs.until(Promise.allSettled(['tea', 'milk', 'cake', 'bread'].map(add)))
+  expect(outcomes.map(({ status }) => status === 'fulfilled')).toEqual([true, true, false, true])
+  expect(await stored('/cart')).toBe('["tea","milk","bread"]')
+})
+
+test('a new order of keys is shown in every page', async () => {
+  await tabs.until(b.create('/columns', '{"todo":1,"done":2}'))
+  const stores = [a, b].map((page) => valueStore(page, '/columns', {}))
+  for (const store of stores) record(store)
+  await tabs.pass(100)
+  void stores[0]?.set({ done: 2, todo: 1 })
+  await tabs.pass(200)
+  expect(stores.map(({ state }) => Object.keys(state).join())).toEqual(['done,todo', 'done,todo'])
+})
+
+test('the store of an ended job shows its pause and its resumption', async () => {
+  const store = jobStore(a, 'q', 'job')
+  record(store)
+  const queue = b.queue('q')
+  await tabs.until(queue.worker({ double: (n: number) => n * 2 }))
+  const job = await tabs.until(queue.map('double', [1], { id: 'job' }))
+  await tabs.pass(10_000)
+  for (const paused of [true, false]) {
+    await tabs.until(paused ? job.pause() : job.resume())
+    await tabs.pass(1000)
+    expect([store.state.progress?.open, store.state.progress?.paused === true]).toEqual([0, paused])
+  }
 })
 
 test('a subscriber that throws does not stop the others', async () => {
