@@ -49,15 +49,16 @@ test('an older gateway with the vote ends, is named by the newer page, and conti
 }) => {
   const signal = await servers.signal()
   const options = { signaling: [signal], secret }
-  const [page, client] = (await browsers(2)) as [Page, Page]
+  const [page, earlier] = (await browsers(2)) as [Page, Page]
   const args = ['gateway', '--listen', '127.0.0.1:0', '--data', servers.folder, '--ensemble', 'app', '--signal', signal]
   const env = { TABKEEPER_SECRET: secret }
   const gateways = [new Command([...args, '--create', 'always'], { env })]
   try {
     const [older] = gateways as [Command]
     await older.waitFor(/serving ZooKeeper clients/)
-    await open(client, 'app', { ...options, role: 'client' })
-    expect(await write(client, '/before')).toBe('written')
+    await open(earlier, 'app', options)
+    expect(await write(earlier, '/before')).toBe('written')
+    await earlier.evaluate(() => window.keeper.close())
 
     const opening = open(await loadNextVersion(page), 'app', options)
     expect(await older.exit).toEqual([1, null])
@@ -69,8 +70,7 @@ test('an older gateway with the vote ends, is named by the newer page, and conti
     expect(await childrenOf(page, '/')).toContain('before')
     expect(await write(page, '/after')).toBe('written')
     expect((await notices(page)).join('\n')).not.toMatch(/recover/i)
-    await expectNotice(client, /^UpdateNeeded: /)
-    expect(await write(client, '/late')).toBe('UpdateNeeded')
+    await expect(open(earlier, 'app', options)).rejects.toThrow(/newer release/)
   } finally {
     for (const gateway of gateways) gateway.kill('SIGKILL')
     await Promise.all(gateways.map(({ exit }) => exit))
