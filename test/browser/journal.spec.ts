@@ -1,3 +1,4 @@
+import { VERSION } from '../../src/base/build.ts'
 import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, open } from './in-page.ts'
@@ -75,7 +76,7 @@ test('one tab raises the format of a log of 0.4, and uses its journal', async ({
   expect(notes).toEqual({ format: 1 })
   await first.close()
   const [page] = (await journaled(profile, 'journal', 1)) as [Page]
-  expect(await page.evaluate(async () => (await window.keeper.inspect()).format)).toBeGreaterThan(1)
+  expect(await page.evaluate(async () => (await window.keeper.inspect()).format)).toBe(VERSION)
   await writeTwenty(page)
   await profile.restart()
   const [after] = (await profile.tabs(1)) as [Page]

@@ -6,7 +6,7 @@ import { CONTINUED_AFTER_07, continueAfter07 } from '../fixtures/stored-by-0.7.t
 import { CONTINUED_AFTER_08, continueAfter08 } from '../fixtures/stored-by-0.8.ts'
 import { expect, type Page } from './fixtures.ts'
 import { open } from './in-page.ts'
-import { linkAt, RECORDED_SECRET, restore, restoreServerFolder } from './recordings.ts'
+import { clockOf, linkAt, RECORDED_SECRET, restore, restoreServerFolder } from './recordings.ts'
 import { compact, ENSEMBLE, startServer, takeTurn } from './server-log-turns.ts'
 import { test } from './servers.ts'
 import { addEveryKind, hideOpfs, keeperOf } from './stored-jobs.ts'
@@ -44,7 +44,9 @@ for (const release of recordedSince('0.3')) {
     servers,
   }) => {
     const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
-    await restoreServerFolder(await restore(ann, release, 'server-log'), servers.folder)
+    const recording = await restore(ann, release, 'server-log')
+    await restoreServerFolder(recording, servers.folder)
+    for (const page of [bob, eve]) await page.evaluate(`${clockOf(recording)}; undefined`)
     const { options, bytes } = await startServer(servers)
     // A new browser can get the data only from the server.
     await open(bob, ENSEMBLE, options)
@@ -194,7 +196,9 @@ for (const release of recordedSince('0.8'))
     servers,
   }) => {
     const [today, fresh] = (await browsers(2)) as [Page, Page]
-    await restoreServerFolder(await restore(today, release, 'job-meta'), servers.folder)
+    const recording = await restore(today, release, 'job-meta')
+    await restoreServerFolder(recording, servers.folder)
+    await fresh.evaluate(`${clockOf(recording)}; undefined`)
     const { options } = await startServer(servers)
 
     // The server stores no files, so a new browser can read only results that are in the tree.

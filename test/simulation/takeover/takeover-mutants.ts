@@ -45,7 +45,7 @@ export const TAKEOVER_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     'eviction-without-an-offer',
-    'a tab that has not agreed, such as one of release 0.7, is evicted',
+    'a tab that has not agreed is evicted',
     edit('storage/names', "lock.includes(':offer:') ?", 'lock ?'),
   ),
   mutant(

@@ -75,7 +75,7 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'upload-begins-again',
     'member/server-log-days',
     'a snapshot never gets through a connection that keeps breaking',
-    member('compactor', 'parts.slot.pending !== null &&', 'false &&'),
+    member('compactor', 'if (parts.slot.pending !== null)', 'if (false)'),
   ),
   byRuns(
     'voter-without-reserve',

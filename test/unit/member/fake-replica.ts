@@ -17,8 +17,8 @@ export class FakeReplica implements ServerLogReplica {
 export const QUIET_SERVERS = { status: [], greeting: false, roundTrip: 0 } as const
 
 /**
- * Removes the flag by which a server can discard half a record. Pages of release 0.3 do not
- * send it, so their half records stay in the log.
+ * Removes the flag by which a server can discard half a record. Pages of release 0.3 did not
+ * send it, so stored logs have their half records.
  */
 export const asPreviousRelease = (request: Uint8Array): Uint8Array =>
   request[0] === (APPEND | FLAGS.continues) ? request.with(0, APPEND) : request

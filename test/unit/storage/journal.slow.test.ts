@@ -10,7 +10,6 @@ import type { DurableChange } from '../../../src/zab/facts.ts'
 import { entry, run } from '../../conformance/txn-log.contract.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 import { applyChanges, type DiskState, emptyDisk, recover } from '../../simulation/disk.ts'
-import { releasedTail } from './released-journal.ts'
 
 const z = makeZxid
 const GENERATION = 7
@@ -90,11 +89,10 @@ describe('the tail that a journal holds', () => {
     expect(journalTail(null, GENERATION, z(1, 3))).toMatchObject({ entries: [], lost: true })
   })
 
-  it('lacks nothing that was acknowledged if unflushed records follow a gap, or a released build reads them', () => {
+  it('lacks nothing that was acknowledged if unflushed records follow a gap', () => {
     const unflushed = journalRecord(-GENERATION, z(1, 4), run(1, 4, 5))
     expect(journalTail(unflushed, GENERATION, z(1, 3))).toMatchObject({ entries: run(1, 4, 5), lost: false })
     expect(journalTail(unflushed, GENERATION, z(1, 2))).toMatchObject({ entries: [], lost: false })
-    expect(releasedTail(unflushed, GENERATION, z(1, 3))).toMatchObject({ entries: [], lost: false })
   })
 
   it('is empty if the file is of another generation, because the log was truncated since', () => {
@@ -118,13 +116,10 @@ describe.each([
   const last = z(1, 18)
   const batches = [0, 1, 2].map((n) => run(1, 19 + n * count, 18 + (n + 1) * count))
 
-  it.each([
-    ['this build', journalTail],
-    ['the released build', releasedTail],
-  ])('has the new entries and lacks none, when %s reads it', (_, tail) => {
+  it('has the new entries and lacks none', () => {
     for (let n = 0; n <= batches.length; n++) {
       const some = batches.slice(0, n)
-      expect(tail(written(moved, some).file, GENERATION, last)).toMatchObject({ entries: some.flat(), lost: false })
+      expect(journalTail(written(moved, some).file, GENERATION, last)).toMatchObject({ entries: some.flat(), lost: false })
     }
   })
 

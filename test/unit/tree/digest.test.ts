@@ -89,7 +89,7 @@ test('the digest tells trees apart by everything in a remembered reply', () => {
   expect(new Set(digests).size).toBe(outcomes.length)
 })
 
-test('the digest is that of released builds, with which a replica compares its own', () => {
+test('the digest keeps its value from release to release', () => {
   const state = State.fresh()
   const data = Uint8Array.from({ length: 103 }, (_, at) => 255 - at)
   const bodies: TxnBody[] = [

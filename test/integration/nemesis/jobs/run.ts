@@ -119,6 +119,7 @@ class JobsRun {
     pool.log(`${acknowledged.length} writes were acknowledged`)
     return {
       'every member and the guest end up working with the next version': this.#outdated,
+      'some writes are acknowledged': acknowledged.length > 0 ? [] : ['none was'],
       'no acknowledged write is lost': acknowledged.filter((name) => !written.includes(name)),
     }
   }

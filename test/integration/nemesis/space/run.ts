@@ -12,6 +12,8 @@ interface Scene {
   readonly tabs: readonly [number, number]
   readonly quota: number
   readonly items: number
+  /** If set, the quota shrinks to this many bytes above the usage. Release 0.5 left no reserve. */
+  readonly spareAfterwards?: number
   readonly hasServer?: boolean
 }
 
@@ -33,6 +35,7 @@ const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
   one: { tabs: [1, 1], quota: 25e6, items: 1000 },
   three: { tabs: [3, 3], quota: 40e6, items: 600 },
   closed: { tabs: [3, 1], quota: 40e6, items: 600 },
+  brim: { tabs: [1, 1], quota: 60e6, items: 1500, spareAfterwards: 500_000 },
   server: { tabs: [1, 1], quota: 25e6, items: 400, hasServer: true },
   'drain-one': { tabs: 1, quota: 20e6 },
   'drain-three': { tabs: 3, quota: 27e6 },
@@ -99,8 +102,8 @@ async function drain(browser: Puppets, scene: DrainScene): Promise<string> {
 }
 
 async function play(browser: Puppets, scene: Scene, server: Server): Promise<string> {
-  const start = async (count: number): Promise<[Page, ...Page[]]> => {
-    const pages = await openTabs(browser, scene.quota, count, server)
+  const start = async (count: number, quota = scene.quota): Promise<[Page, ...Page[]]> => {
+    const pages = await openTabs(browser, quota, count, server)
     await Promise.all(pages.map((page) => call(page, 'work')))
     return pages
   }
@@ -112,7 +115,7 @@ async function play(browser: Puppets, scene: Scene, server: Server): Promise<str
   assert.ok(full > scene.quota / 2, `only ${show(full)} are stored`)
   await browser.kill()
 
-  const after = await start(scene.tabs[1])
+  const after = await start(scene.tabs[1], scene.spareAfterwards && full + scene.spareAfterwards)
   const [page] = after
   // Adopted replicas would compact the logs of the closed tabs, so they must have ended first.
   if (scene.tabs[1] < scene.tabs[0]) await sleep(8000)
