@@ -152,6 +152,35 @@ test('with the vote at the server, a newer phone continues, and older devices en
   }
 })
 
+test('a call that waits for a file rejects with UpdateNeeded when its page ends', async ({ browsers, servers }) => {
+  const [url, server] = await signalThatKeeps(servers.folder)
+  try {
+    const options = { signaling: [url], secret, ...LONG_SESSION }
+    const [laptop, tablet, phone] = (await browsers(3)) as [Page, Page, Page]
+    await open(laptop, 'app', options)
+    await laptop.evaluate(async () => {
+      const queue = window.keeper.queue('q')
+      await window.keeper.invitation()
+      await queue.worker({ scan: () => new Blob([new Uint8Array(1_000_000)]) })
+      await (await queue.add('scan', null, { id: 'letter' })).result()
+    })
+    await expect.poll(async () => (await inspect(laptop)).voters).not.toContain((await inspect(laptop)).replica)
+    await close(laptop)
+
+    await open(tablet, 'app', options)
+    await tablet.evaluate(() => {
+      window.seen = []
+      const task = window.keeper.queue('q').handle('scan', 'letter')
+      task.result().catch(({ code }) => window.seen.push(code))
+    })
+    await open(await loadNextVersion(phone), 'app', options)
+    await expect.poll(() => tablet.evaluate(() => window.seen)).toEqual(['UpdateNeeded'])
+  } finally {
+    server.kill('SIGKILL')
+    await server.exit
+  }
+})
+
 test('an older laptop gives its only vote to the server before it ends for a newer phone', async ({
   browsers,
   servers,
