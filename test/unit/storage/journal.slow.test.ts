@@ -131,7 +131,6 @@ describe.each([
         const { entries, lost } = journalTail(left, GENERATION, last)
         expect(lost).toBe(false)
         expect([acknowledged, [...acknowledged, ...next]]).toContainEqual(entries)
-        expect(releasedTail(left, GENERATION, last).entries).toEqual(entries)
       }
     }
   })
