@@ -71,6 +71,8 @@ export class Group {
       await this.#disturb(person, 'leave', () => person.closeTab())
       await person.lookElsewhere()
     }
+    // The write that follows the last disturbance may start a round, which must be collected too.
+    await this.#calm
     await last.run('day.finish()')
     await Promise.all(this.#people.map((person) => person.collect()))
     return last
