@@ -171,8 +171,10 @@ export class Pool {
     input?: Parameters<Operations[N]>[0],
   ): Promise<{ value: Value<N> } | null> {
     const call = `${name}(${JSON.stringify(input) ?? ''})`
-    const program = `import('/test/integration/nemesis/jobs/page.ts').then((page) => page.${call})
-      .then((value) => ({ value }), (error) => (error.code ?? error.name) + ': ' + error.message)`
+    // The page keeps the promise, because Chromium's inspector holds it only weakly while it waits.
+    const program = `(window.calls ??= [])[calls.length] =
+      import('/test/integration/nemesis/jobs/page.ts').then((page) => page.${call})
+        .then((value) => ({ value }), (error) => (error.code ?? error.name) + ': ' + error.message)`
     const { blobLosses } = tab.device
     const answer = await tab.life.within(tab.page.run(program)).catch(String)
     this.log(`${tab.name} ${call.slice(0, 60)} ${typeof answer === 'string' ? answer : 'has returned'}`)

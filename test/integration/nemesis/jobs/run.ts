@@ -13,12 +13,16 @@ import type { Device, Pool, Tab, Value } from './pool.ts'
 const PATIENCE_MS = 120_000
 /** How long a user takes to press Reload. */
 const REACTION_MS = 1000
+/** The job that meets a deployment. With every slot at work, it takes about 13 s. */
+const SLOW_JOB: JobName = { kind: 'file', id: 'file-0', fileMs: 1500 }
+const DEPLOY_AFTER_MS = 5000
 
 class JobsRun {
   readonly #pool: Pool
   readonly #seed: number
   readonly #wrong: string[] = []
   readonly #acknowledged: string[] = []
+  readonly #unsettled = new Set<string>()
   readonly counts = { faults: 0, jobs: 0, byGuest: 0, reloads: 0 }
   #phase: 'faults' | 'finishing' | 'over' = 'faults'
 
@@ -76,20 +80,18 @@ class JobsRun {
     await this.#anywhere(random, 'remove', job)
   }
 
-  /** Adds a slow job with files, and deploys the next version while it runs. One user then reloads. */
-  async #deploy(site: DeployedSite, after: number): Promise<void> {
+  /** Deploys the next version while the slow job runs. One user then reloads. */
+  async #deploy(site: DeployedSite): Promise<void> {
     const pool = this.#pool
     const random = new Random(this.#seed, 'deployment')
-    const job: JobName = { kind: 'file', id: 'file-0', fileMs: 1500 }
-    await sleep(after)
-    await this.#anywhere(random, 'add', job)
+    await sleep(DEPLOY_AFTER_MS)
     pool.log('DEPLOYED')
     site.deploy()
     pool.isDeployed = true
     if (pool.node) pool.node.update = site.nextNode
     // A fault that has closed all tabs opens new ones anyway.
     if (pool.readyTabs.length > 0) random.pick(pool.readyTabs).needsReload = true
-    await this.#finish(random, job)
+    await this.#finish(random, SLOW_JOB)
   }
 
   /** Creates nodes on random pages until the deployment is complete, and notes the acknowledged ones. */
@@ -98,10 +100,15 @@ class JobsRun {
     const random = new Random(this.#seed, 'writes')
     for (let count = 0; this.#phase !== 'over' && this.#outdated.length > 0; count++) {
       const name = String(count)
-      if (pool.readyTabs.length > 0)
-        void pool.call(random.pick(pool.readyTabs), 'write', name).then((done) => done && this.#acknowledged.push(name))
+      if (pool.readyTabs.length > 0) void this.#writeOnce(random.pick(pool.readyTabs), name)
       await sleep(200)
     }
+  }
+
+  async #writeOnce(tab: Tab, name: string): Promise<void> {
+    this.#unsettled.add(name)
+    if (await this.#pool.call(tab, 'write', name)) this.#acknowledged.push(name)
+    this.#unsettled.delete(name)
   }
 
   /** The names of the tabs, and of the member in Node, that do not work with the next version yet. */
@@ -114,11 +121,13 @@ class JobsRun {
   async #checkDeployment(): Promise<Report['violations']> {
     const pool = this.#pool
     await until(PATIENCE_MS, async () => pool.failures.length > 0 || this.#outdated.length === 0)
+    await until(PATIENCE_MS, async () => pool.failures.length > 0 || this.#unsettled.size === 0)
     const acknowledged = [...this.#acknowledged]
     const written = (await within(PATIENCE_MS, this.#anywhere(new Random(this.#seed, 'written'), 'written'))) ?? []
     pool.log(`${acknowledged.length} writes were acknowledged`)
     return {
       'every member and the guest end up working with the next version': this.#outdated,
+      'every write settles': [...this.#unsettled],
       'some writes are acknowledged': acknowledged.length > 0 ? [] : ['none was'],
       'no acknowledged write is lost': acknowledged.filter((name) => !written.includes(name)),
     }
@@ -212,7 +221,9 @@ class JobsRun {
     const pool = this.#pool
     // Node attracts the copies of files, so even seeds test the browsers without it.
     await this.#start(pool.server !== null && this.#seed % 2 === 1)
-    const deploying = site && this.#deploy(site, (1000 * seconds) / 3)
+    // Faults can delay `added` until they are over, and the deployment must happen among them.
+    if (site) await this.#anywhere(new Random(this.#seed, 'slow job'), 'add', SLOW_JOB)
+    const deploying = site && this.#deploy(site)
     const working = Promise.all([this.#work('file'), this.#work('short'), deploying])
     const users = site ? [this.#write()] : []
     const end = performance.now() + 1000 * seconds
