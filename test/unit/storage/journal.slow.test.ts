@@ -119,7 +119,10 @@ describe.each([
   it('has the new entries and lacks none', () => {
     for (let n = 0; n <= batches.length; n++) {
       const some = batches.slice(0, n)
-      expect(journalTail(written(moved, some).file, GENERATION, last)).toMatchObject({ entries: some.flat(), lost: false })
+      expect(journalTail(written(moved, some).file, GENERATION, last)).toMatchObject({
+        entries: some.flat(),
+        lost: false,
+      })
     }
   })
 
