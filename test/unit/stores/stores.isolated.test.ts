@@ -216,6 +216,20 @@ test('a set from before the first read keeps the stored value, and rejects', asy
   expect(await stored('/todos')).toBe('[]')
 })
 
+test('a form that is mounted a second time keeps the stored value while it loads', async () => {
+  await tabs.until(b.create('/prefs', '{"dark":true,"name":"Ann"}'))
+  const store = valueStore<{ dark?: boolean; name?: string }>(a, '/prefs', {})
+  const unmount = store.subscribe(() => undefined)
+  await tabs.pass(100)
+  unmount()
+  await tabs.pass(100)
+  record(store)
+  const early = [store.set({ dark: false }), store.set({ name: 'B' })]
+  const refused = { reason: { code: 'BadVersion' } }
+  expect(await tabs.until(Promise.allSettled(early))).toMatchObject([refused, refused])
+  expect([store.state, await stored('/prefs')]).toEqual([{ dark: true, name: 'Ann' }, '{"dark":true,"name":"Ann"}'])
+})
+
 test('an early set is refused behind an early update too', async () => {
   await tabs.until(b.create('/todos', '["milk"]'))
   const store = valueStore<string[]>(a, '/todos', [])
