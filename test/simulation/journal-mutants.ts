@@ -38,7 +38,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'journal-without-end',
-    why: 'the length after the last record is not 0, so a released build takes what is left of older ones for damage',
+    why: 'the length after the last record is not 0, so the bytes behind it are taken for a damaged record',
     harness: 'test',
     budget: 1,
     shownBy: 'storage/journal',

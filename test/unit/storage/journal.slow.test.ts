@@ -95,6 +95,16 @@ describe('the tail that a journal holds', () => {
     expect(journalTail(unflushed, GENERATION, z(1, 2))).toMatchObject({ entries: [], lost: false })
   })
 
+  it('ends at the marker behind the last record, whatever follows it', () => {
+    const record = journalRecord(GENERATION, z(1, 4), run(1, 4, 5))
+    const later = journalRecord(GENERATION, z(1, 6), run(1, 6, 7))
+    // Each offset is tried, because a reader that misses the marker takes it for a record's length.
+    for (let gap = 0; gap < 64; gap++) {
+      const file = Uint8Array.of(...record, ...new Uint8Array(gap), ...later)
+      expect(journalTail(file, GENERATION, z(1, 3))).toMatchObject({ entries: run(1, 4, 5), lost: false })
+    }
+  })
+
   it('is empty if the file is of another generation, because the log was truncated since', () => {
     expect(journalTail(file, GENERATION + 1, z(1, 3))).toMatchObject({ entries: [], lost: false })
   })
