@@ -3,8 +3,8 @@
 // it before its first such write, and ends when it finds a higher number.
 //
 // ZooKeeper delivers a watch event before any reply that shows a later state. So a keeper never
-// writes below /tk on the basis of what a newer one has stored. A write that it has sent before the
-// event may still be applied after the number has risen.
+// writes below /tk on the basis of what a newer one has stored. A write that has passed the gate before
+// the event may still be applied after the number has risen, even if it waits for a new connection.
 import { VERSION } from '../../base/build.ts'
 import { textOrEmpty } from '../../base/bytes.ts'
 import { swallow } from '../../base/debug.ts'
