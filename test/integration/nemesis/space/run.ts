@@ -12,7 +12,7 @@ interface Scene {
   readonly tabs: readonly [number, number]
   readonly quota: number
   readonly items: number
-  /** If set, the quota shrinks to this many bytes above the usage. Release 0.5 left no reserve. */
+  /** If set, the quota shrinks to this many bytes above the usage, which is below the reserve. */
   readonly spareAfterwards?: number
   readonly hasServer?: boolean
 }
@@ -35,7 +35,7 @@ const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
   one: { tabs: [1, 1], quota: 25e6, items: 1000 },
   three: { tabs: [3, 3], quota: 40e6, items: 600 },
   closed: { tabs: [3, 1], quota: 40e6, items: 600 },
-  brim: { tabs: [1, 1], quota: 60e6, items: 1500, spareAfterwards: 500_000 },
+  brim: { tabs: [1, 1], quota: 60e6, items: 1500, spareAfterwards: 2.5e6 },
   server: { tabs: [1, 1], quota: 25e6, items: 400, hasServer: true },
   'drain-one': { tabs: 1, quota: 20e6 },
   'drain-three': { tabs: 3, quota: 27e6 },
