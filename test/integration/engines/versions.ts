@@ -188,7 +188,7 @@ export const VERSION_STORIES: Readonly<Record<string, Story>> = {
     return cell
   },
 
-  async 'An older version is refused, and disturbs nobody'(play) {
+  async 'An older version is refused, and disturbs no member'(play) {
     const newer = await play.unopened('next')
     equal(await newer.open(), 'opened')
     await startWork(newer, null)
