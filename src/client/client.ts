@@ -29,6 +29,7 @@ import type { KeyAuth, KeyPair } from './key-auth.ts'
 import type { CallGate, CheckNames, ClientOptions, OptionsKind } from './options.ts'
 import { ownedNodes } from './owned-nodes.ts'
 import { failure, Requests } from './requests.ts'
+import { openScope } from './scope.ts'
 import { Session } from './session.ts'
 import { sessionError } from './session-error.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
@@ -81,6 +82,7 @@ export class Client implements ZnodeClient {
     this.#requests = new Requests((call, request) =>
       this.#gate === undefined ? this.#session.submit(call) : this.#gate.submit(call, request),
     )
+    openScope(this, options.previous)
     ownedNodes.set(this, this.#requests.owned)
     // `previous` is the client of an expired session, which this one replaces. This one inherits
     // its keys, credentials and watches.
