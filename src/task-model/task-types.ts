@@ -11,8 +11,8 @@ import type { OnDepFail, TaskFailure } from './records/task-record.ts'
  *
  * Values arrive as `structuredClone` would copy them, with these exceptions:
  *
- * - A Date, or any other object with `toJSON`, arrives as the result of `toJSON`. Binary data stays
- *   binary.
+ * - An object with `toJSON` arrives as the result of `toJSON`, except for a Date and binary data.
+ * - An instance without properties, such as one with only private fields, is refused.
  * - A property that is undefined is left out.
  * - Of the browser's own objects, only File and Blob can be sent. An ImageData arrives as a plain
  *   object, and a FileList as an array.
@@ -41,7 +41,7 @@ export type TaskMap<M> = unknown extends M ? AnyTasks : { readonly [K in keyof M
  * Derives a {@link TaskMap} from an object of handlers. A task's input has the type of its
  * handler's first parameter, and its result the awaited return type. A second parameter of the type
  * `TaskContext<Shared>` declares the type of `shared`. See {@link TaskType} for values that arrive
- * as another type, such as a Date.
+ * as another type, such as an instance of a class.
  *
  * A module that calls `serveTasks(handlers)` can export `handlers`. Import it with `import type`,
  * so that the page does not load the module.

@@ -8,6 +8,7 @@ import { utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { FileRef } from '../../files/api.ts'
 import { type FileContent, toBlob } from '../../files/content.ts'
+import { TEXT_BYTES_MAX } from '../../recipes/json.ts'
 import { isBlob, pathOf, tagOf } from './binary.ts'
 import { type Binary, CopiedInput, SentFile } from './copier.ts'
 import { type FilePart, restoreFile, TEXT_FILE } from './file-part.ts'
@@ -35,8 +36,6 @@ export interface UnstoredFile extends Pick<FilePart, 'as' | 'modified' | 'path'>
 
 /** Binary data up to this size stays inline, because a file would save no space. */
 const FILE_BYTES_MIN = 1024
-/** The limit for a serialized value, which is in memory several times while it is processed. */
-const TEXT_BYTES_MAX: number = 64 * 1024 * 1024
 
 /** How large an input or a result may be. */
 export interface ValueLimit {

@@ -11,8 +11,7 @@ export const REDUCERS: Record<string, (value: unknown) => unknown> = {
 
 /**
  * Serializes a value for the trip from a Web Worker to its page, which then stores it.
- * `postMessage` would ignore `toJSON`, and would not report which part cannot be sent. A Date stays
- * a Date, so that the page's schemas see what the handler returned.
+ * `postMessage` would ignore `toJSON`, and would not report which part cannot be sent.
  */
 export const toPageText = (argument: string, value: unknown, take?: TakeBinary): string =>
   stringify(new Copier(argument, true, take).copy(value, true), REDUCERS)

@@ -22,6 +22,7 @@ export function previewOf(value: Value): string {
   const seen = new Set<unknown>()
   const text = JSON.stringify(shown, (_, part: unknown) => {
     if (typeof part === 'bigint') return `${part}n`
+    if (typeof part === 'number' && !Number.isFinite(part)) return `<${part}>`
     if (typeof part !== 'object' || part === null) return part
     if (seen.has(part)) return '<as above>'
     seen.add(part)

@@ -65,8 +65,8 @@ function checkedBytes(argument: string, bytes: Uint8Array, limit: number): Uint8
   return bytes
 }
 
-/** False for checkpoints and progress, which cannot contain files. */
-const canHaveFiles = (argument: string): boolean => argument !== 'checkpoint' && argument !== 'progress'
+/** False for checkpoints, progress and `meta`, which cannot contain files. */
+const canHaveFiles = (argument: string): boolean => !['checkpoint', 'progress', 'meta'].includes(argument)
 
 /** Throws TooLarge, with advice in its message, if `size` is over `limit`. Both are in bytes. */
 export function checkSize(argument: string, size: number, limit: number): void {
@@ -136,7 +136,8 @@ function parseStored<T>(parse: () => T): T {
 const TEXT_KEY = 'tabkeeper:value'
 
 /**
- * Encodes a checkpoint or progress for embedding in the record's JSON. Throws as `toValue` does.
+ * Encodes a checkpoint, progress or `meta` for embedding in the record's JSON. Throws as `toValue`
+ * does.
  */
 export function toJsonPart(argument: string, value: unknown, limit: number): unknown {
   if (value === undefined) return undefined
@@ -155,7 +156,8 @@ export function fromJsonPart(part: unknown): unknown {
 }
 
 /**
- * Like `fromJsonPart`, but returns a malformed part as it is. For progress, which is only shown.
+ * Like `fromJsonPart`, but returns a malformed part as it is. For progress and `meta`, which are
+ * only shown.
  */
 export function displayPart(part: unknown): unknown {
   try {
