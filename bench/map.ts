@@ -140,7 +140,7 @@ async function devices(site: string, [count = 2000]: readonly number[] = []): Pr
       if (second === 'member') await (await stage.member(1, options)).evaluate(offer, { source })
       else {
         const link = await page.evaluate(async (tasks) => {
-          await window.keeper.queue('q').serveGuests()
+          await window.keeper.queue('q').serveGuests({ check: () => true })
           return window.keeper.invitation({ role: 'worker', queue: 'q', tasks })
         }, KINDS)
         await (await stage.page(1)).evaluate(offer, { source, link })

@@ -41,10 +41,12 @@ export class InvitePanel {
     const page = pageForOthers()
     const reachable = signalServer !== null
     if (role === 'guest') page.searchParams.set('guest', '')
+    // The server's address is in this page's settings or URL, so a token in it is public already.
+    const options = { page, includeToken: true }
     const invite = (): Promise<string> =>
       role === 'guest'
-        ? keeper.invitation({ page, role: 'guest', queue: QUEUE, tasks: ['paint'], expires: GUEST_LINK_LASTS })
-        : keeper.invitation({ page })
+        ? keeper.invitation({ ...options, role: 'guest', queue: QUEUE, tasks: ['paint'], expires: GUEST_LINK_LASTS })
+        : keeper.invitation(options)
     this.#copy.textContent = 'Copy the link'
     this.#link.value = reachable ? await invite() : location.href
     byId('invite-title', HTMLElement).textContent = role === 'guest' ? 'Invite a guest' : 'Invite another device'

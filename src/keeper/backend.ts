@@ -9,6 +9,7 @@ import type { ClientOptions } from '../client/options.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { LateNotice, RelayPort, SetAsideCopies } from '../tab/parts.ts'
 import type { Inspection, KeeperEvents } from './api.ts'
+import type { TreeTerms } from './clients/tree-name.ts'
 import type { Invitation } from './joining/invitation-text.ts'
 
 export type { RelayPort }
@@ -81,6 +82,11 @@ export interface Backend {
    * milliseconds.
    */
   holdSession(id: string, timeout: number): Promise<void>
+  /**
+   * Rejects with `BadArguments` if the tree belongs to an ensemble of another name. Absent unless
+   * the keeper is a client of `server`, because only there can two names reach one tree.
+   */
+  claimTree?(client: ZnodeClient, terms: TreeTerms, signal: AbortSignal): Promise<void>
   /**
    * Registers `end`, which ends the session, to run when the page closes. Absent if the page's
    * replica ends the session itself.

@@ -274,7 +274,7 @@ test("after a group's secret has changed, each of its pages has a way to continu
   expect(await sibling.evaluate(() => window.notices[0])).toMatch(/^GuestLink: .*workFor/)
   await ann.evaluate(async () => {
     await window.keeper.create('/note')
-    await window.keeper.queue('q').serveGuests()
+    await window.keeper.queue('q').serveGuests({ check: () => true })
   })
   await client.evaluate(async (link) => {
     window.kept = (await window.tabkeeper.workFor(link, { a: () => 1 }, { slots: 'cores' })).ended

@@ -92,7 +92,7 @@ test('idle pages use every feature after their scripts were removed from the sit
 
     await newcomer.evaluate(removeWebRtc)
     const link = await member.evaluate(async () => {
-      await window.keeper.queue('q').serveGuests()
+      await window.keeper.queue('q').serveGuests({ check: () => true })
       return window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['echo'] })
     })
     await newcomer.evaluate(async (text) => void (await window.tabkeeper.workFor(text, { echo: (n) => n })), link)

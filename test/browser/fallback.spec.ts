@@ -47,7 +47,7 @@ const invite = (owner: Page, role: Role, url: string): Promise<string> =>
       })
       window.byRole = { ...window.byRole, [role]: { keeper, session: keeper.sessionId } }
       if (role !== 'guest') return keeper.invitation({ role })
-      await keeper.queue('q').serveGuests()
+      await keeper.queue('q').serveGuests({ check: () => true })
       return keeper.invitation({ role, queue: 'q', tasks: ['twice'], expires: 3_600_000 })
     },
     [role, url, sessionTimeout] as const,

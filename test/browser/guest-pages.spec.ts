@@ -7,7 +7,7 @@ import { test } from './servers.ts'
 async function serve(member: Page, server: string): Promise<string> {
   await open(member, 'pool', { signaling: [server], secret: new Uint8Array(32).fill(1) })
   return member.evaluate(async () => {
-    await window.keeper.queue('q').serveGuests()
+    await window.keeper.queue('q').serveGuests({ check: () => true })
     return window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['work'] })
   })
 }

@@ -9,7 +9,7 @@ import { test } from './servers.ts'
 const [serves = '', works = ''] = blocksOf('test/browser/guests.spec.ts', 'docs/reference/guests.md', 2)
 
 const serve = (page: Page): Promise<void> =>
-  page.evaluate(async () => void (await window.keeper.queue('q').serveGuests()))
+  page.evaluate(async () => void (await window.keeper.queue('q').serveGuests({ check: () => true })))
 const invite = (page: Page, terms: { readonly expires?: number } = {}): Promise<string> =>
   page.evaluate(
     (more) => window.keeper.invitation({ role: 'worker', queue: 'q', tasks: ['scale', 'twice'], ...more }),

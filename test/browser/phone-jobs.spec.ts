@@ -89,7 +89,7 @@ test('a guest with keepAwake holds a wake lock for its task', async ({ browsers,
   const [member, guest] = (await browsers(2)) as [Page, Page]
   await open(member, 'awake', { signaling: [await servers.signal()], secret: 'a secret of 16 bytes or more' })
   const link = await member.evaluate(async () => {
-    await window.keeper.queue('q').serveGuests()
+    await window.keeper.queue('q').serveGuests({ check: () => true })
     return window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['one'] })
   })
   await guest.evaluate(recordWakeLocks)

@@ -91,7 +91,7 @@ for (const release of recordedSince('0.4'))
           return new Blob([photo, shared as Blob])
         },
       })
-      await queue.serveGuests()
+      await queue.serveGuests({ check: () => true })
       const labels = (await (await queue.job('files'))?.result()) as Blob[]
       return {
         labels: await Promise.all(labels.map((label) => label.text())),
@@ -161,7 +161,7 @@ for (const release of recordedSince('0.5')) {
     const listed = notes['listed'] as { readonly id: string }[]
     await open(today, 'app', { signaling: [signaling], secret: RECORDED_SECRET })
     expect(JSON.parse(JSON.stringify(await today.evaluate(() => window.keeper.guestLinks())))).toMatchObject(listed)
-    await today.evaluate(async () => void (await window.keeper.queue('q').serveGuests()))
+    await today.evaluate(async () => void (await window.keeper.queue('q').serveGuests({ check: () => true })))
     const work = await guest.evaluateHandle(
       (text) => window.tabkeeper.workFor(text, { double: (n: number) => 2 * n }),
       linkAt(notes['link'], signaling),

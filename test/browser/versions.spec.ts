@@ -280,7 +280,7 @@ for (const [newer, code] of [
     await loadNextVersion(newer === 'member' ? member : guest)
     await open(member, 'pool', { signaling: [await servers.signal()], secret })
     const link = await member.evaluate(async () => {
-      await window.keeper.queue('q').serveGuests()
+      await window.keeper.queue('q').serveGuests({ check: () => true })
       await window.keeper.queue('q').add('twice', 21, { id: 'answer' })
       return window.keeper.invitation({ role: 'guest', queue: 'q', tasks: ['twice'] })
     })

@@ -3,11 +3,13 @@ import { withoutRepeats } from '../../base/without-repeats.ts'
 import type { ClientOptions } from '../../client/options.ts'
 import type { TabListener } from '../backend.ts'
 import { ClientBackend } from './client-backend.ts'
+import { claimTree } from './tree-name.ts'
 import { VersionGate } from './version-gate.ts'
 
 /** The base class of the backends for the option `server`: ZooKeeper servers or gateways. */
 export abstract class ServerBackend extends ClientBackend {
   readonly clientOptions: Partial<ClientOptions>
+  readonly claimTree = claimTree
   /** The gate of the current session. */
   #gate: VersionGate | null = null
 

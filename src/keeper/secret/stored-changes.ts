@@ -32,8 +32,8 @@ export interface SecretChange {
   readonly retires?: readonly string[] | undefined
   /**
    * Set only if the ensemble was opened with `openGroup`: the invitation to the child, and the ids
-   * of the ensembles that the child replaces. `openGroup` has its own copy in localStorage, but a
-   * crash can lose the last writes there. So this one is kept after the change has completed.
+   * of the ensembles that the child replaces. It is kept after the change has completed, because
+   * `openGroup` adopts it only on its next call.
    */
   readonly group?: { readonly invitation: string; readonly replaces: readonly EnsembleId[] } | undefined
 }

@@ -121,7 +121,7 @@ async function photosWhileMoving({ network, laptop, phone, guest }: Homes, route
   const sessions = (): Promise<string[]> =>
     Promise.all([laptop, phone].map((tab) => tab.evaluate(() => String(window.keeper.sessionId))))
   const link = await laptop.evaluate(async () => {
-    await window.keeper.queue('photos').serveGuests()
+    await window.keeper.queue('photos').serveGuests({ check: () => true })
     return window.keeper.invitation({ role: 'worker', queue: 'photos', tasks: ['hash'], page: location.href })
   })
   await Promise.all([work(laptop), work(phone), work(guest, link), untilRoute(phone, route)])

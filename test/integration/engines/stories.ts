@@ -389,7 +389,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
       await play.withOtherBrowser(`ws://127.0.0.1:${server.address.port}`, async (_, there) => {
         const [member] = await there.pages(1)
         const link = await member.do(async (keeper) => {
-          await keeper.queue('job').serveGuests()
+          await keeper.queue('job').serveGuests({ check: () => true })
           return keeper.invitation({ role: 'worker', queue: 'job', tasks: ['twice'] })
         })
         await page.do(
@@ -425,7 +425,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     const story = async (here: Play, there: Play): Promise<void> => {
       const [owner] = await there.pages(1)
       const link = await owner.do(async (keeper) => {
-        await keeper.queue('guest').serveGuests()
+        await keeper.queue('guest').serveGuests({ check: () => true })
         return keeper.invitation({ role: 'guest', queue: 'guest', tasks: ['twice'] })
       })
       await guest.do(

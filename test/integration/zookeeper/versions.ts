@@ -1,4 +1,4 @@
-import { deepEqual, equal, rejects } from 'node:assert/strict'
+import { equal, rejects } from 'node:assert/strict'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -39,7 +39,7 @@ export const versions = (report: Report): Promise<void> =>
     try {
       const older = await open(today)
       await older.create('/own')
-      deepEqual((await older.getChildren('/')).children, ['own', 'zookeeper'])
+      equal(await older.exists('/tk/version'), null)
       const queue = older.queue('work')
       const runs = new EventTarget()
       const started = once(runs, 'started', { signal: AbortSignal.timeout(PATIENCE.timeout) })

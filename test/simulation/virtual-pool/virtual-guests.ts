@@ -43,5 +43,5 @@ export async function addGuests(
   }
   const context = { ...member.connect(), guestNetwork: async () => ({ ensemble: 'pool', listen }) }
   await pool.until(createLink(context, { queue: 'job', tasks: ['work'] }, 'pool'))
-  await pool.until(new TaskQueue(context, 'job').serveGuests())
+  await pool.until(new TaskQueue(context, 'job').serveGuests({ check: () => true }))
 }

@@ -5,8 +5,12 @@ import { invitationLink, readInvitation, writeInvitation } from '../../../src/ke
 import type { KeeperParts } from '../../../src/keeper/parts.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 
-const invite = (backend: Pick<KeeperParts['backend'], 'invitation'>, options: InvitationOptions, device?: string) =>
-  inviteBy({ backend, options: { device } } as KeeperParts, options)
+const invite = (
+  backend: Pick<KeeperParts['backend'], 'invitation'>,
+  options: InvitationOptions,
+  device?: string,
+  signaling?: readonly string[],
+) => inviteBy({ backend, options: { device, signaling } } as KeeperParts, options)
 
 const id = '0123456789abcdef'.repeat(2) as EnsembleId
 const invitation = {
@@ -96,7 +100,7 @@ it('a page joins with the settings of the invitation, but prefers its own signal
 it('an invitation without signaling names the device that made it, and others do not', async () => {
   const about = { ensemble: 'plans', id: 'ab'.repeat(16) as EnsembleId, role: 'member' as const, secret: null }
   const invitationOf = async (signaling: readonly string[]) =>
-    readInvitation(await invite({ invitation: async () => ({ ...about, signaling }) }, {}, "Ann's laptop"))
+    readInvitation(await invite({ invitation: async () => ({ ...about, signaling }) }, {}, "Ann's laptop", signaling))
   expect(await invitationOf([])).toEqual({ ...about, signaling: [], device: "Ann's laptop" })
   expect(await invitationOf(['wss://a.example.org/'])).toEqual({ ...about, signaling: ['wss://a.example.org/'] })
 })

@@ -48,7 +48,7 @@ async function guest({ workFor, nodeHost }: Build, link: string, notices: string
 test('a newer guest is refused with Incompatible, and the member and its other guest continue', async () => {
   const keeper = await (await member())(today)
   const queue = keeper.queue('q')
-  await queue.serveGuests()
+  await queue.serveGuests({ check: () => true })
   const link = await invite(keeper)
   const task = await queue.add('double', 21, { retry: 0, maxCrashes: 0 })
   await expect(guest(next, link)).rejects.toMatchObject({
@@ -62,7 +62,7 @@ test('a newer guest is refused with Incompatible, and the member and its other g
 test('a guest ends with UpdateNeeded when its member is updated, and its link works after its own update', async () => {
   const open = await member()
   const before = await open(today)
-  await before.queue('q').serveGuests()
+  await before.queue('q').serveGuests({ check: () => true })
   const link = await invite(before)
   const notices: string[] = []
   const outdated = await guest(today, link, notices)
@@ -70,7 +70,7 @@ test('a guest ends with UpdateNeeded when its member is updated, and its link wo
 
   const queue = (await open(next)).queue('q')
   const task = await queue.add('double', 21, { retry: 0, maxCrashes: 0 })
-  await queue.serveGuests()
+  await queue.serveGuests({ check: () => true })
   const error = { code: 'UpdateNeeded', message: asksToUpdate('this guest') }
   await expect(outdated.ended).rejects.toMatchObject(error)
   expect(notices.at(-1)).toEqual(error.message)

@@ -9,7 +9,7 @@ const ignore = (): void => undefined
 async function serving(slots: number) {
   const keeper = await device({ ...(await group()), create: 'always' })
   const queue = keeper.queue('q')
-  await queue.serveGuests({ resultBytesMax: 5000 })
+  await queue.serveGuests({ check: () => true, resultBytesMax: 5000 })
   return { queue, link: await keeper.invitation({ role: 'guest', queue: 'q', tasks: ['work'], slots }) }
 }
 

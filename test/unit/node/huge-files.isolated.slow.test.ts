@@ -40,7 +40,7 @@ test.each(['this process', 'a child process'])('such a result of a handler in %s
 
 test('a guest does not send such a result', async () => {
   const { queue, links } = await owner()
-  await queue.serveGuests()
+  await queue.serveGuests({ check: () => true })
   const onNotice = vi.fn()
   const options = { host: await nodeHost({ webRtc: false }), onNotice }
   closedLater(await workFor(links.guest, { link: (path) => openAsBlob(String(path)) }, options))

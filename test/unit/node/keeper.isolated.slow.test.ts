@@ -95,7 +95,7 @@ test('members share channels, calls and leadership, and the one that is always o
 test('a process serves a guest whose handlers return files from disk, until its link is revoked', async () => {
   const keeper = await device({ ...(await group()), create: 'always' })
   const queue = keeper.queue<{ copy: { in: Blob; out: { copy: Blob } } }>('q')
-  await queue.serveGuests()
+  await queue.serveGuests({ check: () => true })
   const link = await keeper.invitation({ role: 'guest', queue: 'q', tasks: ['copy'] })
   const host = await nodeHost({ webRtc: false })
   const guest = closedLater(await workFor(link, children, { host, keepAwake: true, onNotice: () => undefined }))

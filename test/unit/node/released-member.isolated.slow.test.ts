@@ -97,7 +97,7 @@ describe.each(recordedSince('0.6'))('a Node member of %s has crashed, and its se
 
     expect(links.listed).toMatchObject([{ name: 'library', expiresAt: expect.anything() }])
     expect(await keeper.guestLinks()).toMatchObject([...links.listed])
-    await keeper.queue('guests').serveGuests()
+    await keeper.queue('guests').serveGuests({ check: () => true })
     const host = await nodeHost({ webRtc: false })
     const guest = closedLater(await workFor(links.guest, { double }, { host, signaling, onNotice }))
     expect(await (await keeper.queue('guests').add('double', 21)).result()).toBe(42)

@@ -37,7 +37,7 @@ test('each mistake gets one line with the remedy', async () => {
 
 test.each(['member', 'guest'] as const)('as a %s it runs tasks, and returns them on SIGTERM', async (role) => {
   const { queue, links } = await owner()
-  if (role === 'guest') await queue.serveGuests()
+  if (role === 'guest') await queue.serveGuests({ check: () => true })
   // An environment file leaves such names.
   const names = ['\ufeffTABKEEPER_LINK', 'TABKEEPER_LINK ', '# the link\nexport TABKEEPER_LINK', 'tabkeeper_link']
   const env = Object.fromEntries(names.map((name) => [name, links[role]]))

@@ -46,7 +46,9 @@ async function serve(options: ServeGuestsOptions & TaskQueueOptions<AnyTasks> = 
   }
   const guestNetwork = async () => ({ ensemble: 'e', listen })
   const context = { ...tab, files: tab.host, guestNetwork }
-  await tabs.until(new TaskQueue<AnyTasks>(context, 'q', schemas && { schemas }).serveGuests(own))
+  await tabs.until(
+    new TaskQueue<AnyTasks>(context, 'q', schemas && { schemas }).serveGuests({ check: () => true, ...own }),
+  )
   const connect = (page?: string) => {
     const [near, far] = memoryPipe()
     accept(far, undefined, page)

@@ -34,7 +34,7 @@ async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQu
   const context = { ...tab, files: tab.host, guestNetwork: async () => network }
   const queue = new TaskQueue<AnyTasks>(context, 'q')
   const link = await tabs.until(createLink(context, { queue: 'q', tasks: ['double'], ...terms }, 'e'))
-  await tabs.until(queue.serveGuests(options))
+  await tabs.until(queue.serveGuests({ check: () => true, ...options }))
   const connect = (returned?: Promise<void>): FramePipe => {
     const [near, far] = memoryPipe()
     listeners.get(link.id)?.(far, returned)

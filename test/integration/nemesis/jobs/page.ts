@@ -62,7 +62,7 @@ export async function beMember({ name, server }: { name: string; server: string 
   const services = await Promise.all([
     queue().worker(new URL('/test/integration/nemesis/jobs/worker.ts', location.href), { slots: 1, speculative: true }),
     queue().worker({ short }, { speculative: true }),
-    ...(server ? [queue().serveGuests()] : []),
+    ...(server ? [queue().serveGuests({ check: () => true })] : []),
   ])
   for (const { ended } of services) ended.catch(sayEnd)
 }
