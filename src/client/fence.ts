@@ -3,12 +3,14 @@
 // write belongs to all sections that are open when it is called. Together they are its *fence*.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
-import type { Op, ZnodeClient } from './api.ts'
+import type { Op, Stat, ZnodeClient } from './api.ts'
+import { scopeOf } from './scope.ts'
+import { waitingCalls } from './waiting-calls.ts'
+
+type ReadStat = (path: string) => Promise<Stat | null>
 
 /** What a fence needs of a section. `Section` in the recipes implements it. */
 export interface FencedSection {
-  /** Names the hold in messages, such as `the lock "stock"`. */
-  readonly what: string
   /** The path of the hold's node. */
   readonly path: string
   /**
@@ -34,35 +36,27 @@ export interface FencedSection {
  */
 export type WriteKind = 'blind' | 'conditional'
 
-/** Limits the size of a transaction. See `Fence.commit` for which guards are left out. */
-const GUARDS_MAX = 256
+const newSections = (): Set<FencedSection> => new Set()
 
-/** The open sections of one keeper. They outlive its sessions. */
-export class Fences {
-  readonly sections: Set<FencedSection> = new Set()
-  readonly #reader: () => Pick<ZnodeClient, 'exists'>
+/** Returns the open sections of the client's keeper, which outlive its sessions. */
+export const sectionsOf = (client: ZnodeClient): Set<FencedSection> => scopeOf(client).keeper.part(newSections)
 
-  /** `reader` returns a client whose reads continue in the next session. */
-  constructor(reader: () => Pick<ZnodeClient, 'exists'>) {
-    this.#reader = reader
-  }
+/** Call this synchronously when a write is called, and dispose of the result when it settles. */
+export function captureFence(client: ZnodeClient, kind: WriteKind): Fence {
+  const sections = sectionsOf(client)
+  return sections.size === 0 ? NO_FENCE : new Fence([...sections], kind, (path) => statOf(client, path))
+}
 
-  /** Call this synchronously when a write is called, and dispose of the result when it settles. */
-  capture(kind: WriteKind): Fence {
-    return this.sections.size === 0 ? NO_FENCE : new Fence([...this.sections], kind, this.#reader())
-  }
-
-  /**
-   * Call this synchronously when a write without a version is called. If it returns an error, the
-   * write rejects with that instead of continuing in the next session.
-   */
-  refusalAfterExpiry(): (() => KeeperError) | null {
-    for (const { state, what } of this.sections) {
-      if (state !== 'held') continue
-      const message = `the session has ended while this page held ${what}: acquire it again, and repeat the write`
-      return () => new KeeperError('SessionExpired', message, { outcome: 'not-applied' })
+/** Reads in the keeper's current session, which may be a later one than that of `client`. */
+async function statOf(client: ZnodeClient, path: string): Promise<Stat | null> {
+  const read = (current: ZnodeClient): Promise<Stat | null> => current.exists(path)
+  for (;;) {
+    try {
+      return await (waitingCalls.get(client)?.repeat(read, 'other') ?? read(client))
+    } catch (error) {
+      // The next read waits for the connection.
+      if (!hasCode(error, 'ConnectionLoss')) throw error
     }
-    return null
   }
 }
 
@@ -72,14 +66,14 @@ export class Fence implements Disposable {
   /** The sections that were abandoned at the call. Waiting does not make a write more acceptable. */
   readonly #abandoned: readonly FencedSection[]
   readonly #kind: WriteKind
-  readonly #reader: Pick<ZnodeClient, 'exists'> | null
+  readonly #stat: ReadStat
   readonly #retained: (() => void)[]
 
-  constructor(sections: readonly FencedSection[], kind: WriteKind, reader: Pick<ZnodeClient, 'exists'> | null) {
+  constructor(sections: readonly FencedSection[], kind: WriteKind, stat: ReadStat) {
     this.#sections = sections
     this.#abandoned = sections.filter(({ state }) => state === 'abandoned')
     this.#kind = kind
-    this.#reader = reader
+    this.#stat = stat
     this.#retained = sections.map((section) => section.retain())
   }
 
@@ -108,23 +102,24 @@ export class Fence implements Disposable {
     const hasGuard = this.#sections.some(({ path }) => checked.has(path))
     const lost = others.find((section) => section.state !== 'held' && !this.#abandoned.includes(section))
     if (lost !== undefined && !hasGuard) throw lost.refusal()
-    // One guard covers the end of a session. The others only cover locks that are taken away.
-    const guarded = others.filter(({ state }) => state === 'held').slice(0, GUARDS_MAX)
+    const guarded = others.filter(({ state }) => state === 'held')
     const guards = guarded.map(({ path }): Op => ({ op: 'check', path }))
     const pinned = this.readsFirst && !hasGuard ? await this.#pinVersions(ops) : ops
     try {
       const zxid = await send([...pinned, ...guards])
       const paths = ops.filter(({ op }) => op === 'create' || op === 'setData').map(({ path }) => path)
-      for (const section of this.#sections) section.wrote(paths, zxid, guarded.includes(section) ? 'guarded' : 'unguarded')
+      for (const section of this.#sections)
+        section.wrote(paths, zxid, guarded.includes(section) ? 'guarded' : 'unguarded')
       return zxid
     } catch (error) {
       if (!(error instanceof KeeperError)) throw error
+      const { code, outcome } = error
       const failed = guarded.find(({ path, state }) =>
-        hasCode(error, 'SessionExpired')
-          ? state !== 'held' && error.outcome !== 'unknown'
-          : error.code === 'NoNode' && error.path === path,
+        code === 'SessionExpired'
+          ? state !== 'held' && outcome !== 'unknown'
+          : code === 'NoNode' && error.path === path,
       )
-      const wasPinned = error.code === 'BadVersion' && pinned.some((op, at) => op !== ops[at] && op.path === error.path)
+      const wasPinned = code === 'BadVersion' && pinned.some((op, at) => op !== ops[at] && op.path === error.path)
       const refusing = wasPinned ? this.#abandoned[0] : failed
       if (refusing !== undefined) throw refusing.refusal()
       if (error.results === undefined) throw error
@@ -140,7 +135,7 @@ export class Fence implements Disposable {
     const pin = async (op: Op, at: number): Promise<Op> => {
       if (op.op !== 'setData' && op.op !== 'delete') return op
       if (ops.findIndex((other) => other.op !== 'check' && other.path === op.path) < at) return op
-      const stat = await this.#reader?.exists(op.path)
+      const stat = await this.#stat(op.path)
       const overtaken = stat && this.#abandoned.find((section) => !section.owns(op.path, stat.mzxid))
       if (overtaken) throw overtaken.refusal()
       // If the node is missing, no version matches one that is created meanwhile.
@@ -156,7 +151,7 @@ export class Fence implements Disposable {
 }
 
 /** The fence of a write that was called under no hold, or that overwrites nobody's data. */
-export const NO_FENCE: Fence = new Fence([], 'conditional', null)
+export const NO_FENCE: Fence = new Fence([], 'conditional', async () => null)
 
 /** True if the operation replaces or deletes a node, whatever its version is. */
 export const isBlind = (op: Op): boolean =>

@@ -8,6 +8,15 @@ import type { ZnodeClient } from './api.ts'
 import type { PendingCall } from './call.ts'
 
 /**
+ * A `write` changes the application's data. It is refused if the session ended while it excluded
+ * other pages, because another page may have taken over before this one learned that it must stop
+ * writing. A `fenced` write has a version or carries the guards of the page's locks and terms, so
+ * only the session's other nodes count for it. `other` is a read, or a request for something new,
+ * such as a lock.
+ */
+export type CallKind = 'write' | 'fenced' | 'other'
+
+/**
  * The library's ephemeral nodes that grant the application nothing: the marks of writes, the timers
  * of leases, and the bookkeeping of task queues and files.
  */
@@ -35,18 +44,31 @@ function createsOwned(op: Request | MultiOp): boolean {
  */
 export class OwnedNodes {
   readonly #paths = new Set<string>()
+  /** The nodes of locks and terms. They do not count for `fenced` writes, which guards protect. */
+  readonly #fenced = new Set<string>()
   /** The calls that create nodes and have no reply. Those that were sent may have been applied. */
   readonly #creating = new Set<PendingCall>()
   /** True if there may be nodes whose paths are not recorded. */
   #hasOthers = false
 
   get isEmpty(): boolean {
-    return this.#paths.size === 0 && !this.#hasOthers && ![...this.#creating].some((call) => call.uncertain)
+    return !this.mayCountFor('write')
   }
 
-  /** True if a node is known to count. Unlike `isEmpty`, this takes constant time. */
-  get hasKnownNode(): boolean {
-    return this.#paths.size > 0
+  /** True if a node may count for a call of this kind. */
+  mayCountFor(kind: CallKind): boolean {
+    if (kind === 'other') return false
+    return this.countsFor(kind) || this.#hasOthers || [...this.#creating].some((call) => call.uncertain)
+  }
+
+  /** True if a node is known to count. Unlike `mayCountFor`, this takes constant time. */
+  countsFor(kind: CallKind): boolean {
+    return kind !== 'other' && (this.#paths.size > 0 || (kind === 'write' && this.#fenced.size > 0))
+  }
+
+  /** Counts a claimed node only for the writes that carry no guards. */
+  leaveToFence(path: string): void {
+    if (this.#fenced.size < PATHS_MAX && this.#paths.delete(path)) this.#fenced.add(path)
   }
 
   /** Counts an existing node of this session, unless it is the library's bookkeeping. */
@@ -59,6 +81,7 @@ export class OwnedNodes {
   /** Stops counting a node that still exists, but no longer grants the application anything. */
   disclaim(path: string): void {
     this.#paths.delete(path)
+    this.#fenced.delete(path)
   }
 
   /** Records what the call's reply says about owned nodes, even if its caller has given up. */
@@ -73,7 +96,7 @@ export class OwnedNodes {
       if (err === 0) {
         const response = decodeResponse(body, call.kind)
         this.#applied(ops, request.kind === 'multi' ? (response as MultiResponse).results : [response as Result])
-      } else if (err === ERROR_CODES.NoNode && request.kind === 'delete') this.#paths.delete(request.path)
+      } else if (err === ERROR_CODES.NoNode && request.kind === 'delete') this.disclaim(request.path)
       this.#creating.delete(call)
     }
   }
@@ -89,7 +112,7 @@ export class OwnedNodes {
   #applied(ops: readonly (Request | MultiOp)[], results: readonly (Result | undefined)[]): void {
     if (results[0]?.kind === 'error') return
     for (const [at, op] of ops.entries()) {
-      if (op.kind === 'delete') this.#paths.delete(op.path)
+      if (op.kind === 'delete') this.disclaim(op.path)
       if (!createsOwned(op)) continue
       // Only the result has the name of a sequential node.
       const path = results[at]?.path

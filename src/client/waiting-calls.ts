@@ -8,18 +8,13 @@ import type { ZnodeClient } from './api.ts'
 import type { Client } from './client.ts'
 import type { Clock } from './clock.ts'
 import { microtask } from './microtask.ts'
-import { ownedNodes } from './owned-nodes.ts'
+import { type CallKind, ownedNodes } from './owned-nodes.ts'
 import type { StopDetector } from './stop-detector.ts'
 
 /** The waiting calls of the `Sessions` to which each client belongs. */
 export const waitingCalls: WeakMap<ZnodeClient, WaitingCalls> = new WeakMap()
 
-/**
- * A `write` changes the application's data. It is refused if the session ended while it excluded
- * other pages (see `OwnedNodes`), because another page may have taken over before this one learned
- * that it must stop writing. `other` is a read, or a request for something new, such as a lock.
- */
-export type CallKind = 'write' | 'other'
+export type { CallKind }
 
 interface CurrentSession {
   client(): Client
@@ -45,8 +40,8 @@ interface Waiter {
 }
 
 /** Returns the error for a write that was made in this client's session, if it must be refused. */
-export function refusalOfWrite(client: ZnodeClient): KeeperError | null {
-  if (client.state !== 'lost' || ownedNodes.get(client)?.isEmpty !== false) return null
+export function refusalOfWrite(client: ZnodeClient, kind: CallKind = 'write'): KeeperError | null {
+  if (client.state !== 'lost' || ownedNodes.get(client)?.mayCountFor(kind) !== true) return null
   return new KeeperError(
     'SessionExpired',
     'the session has ended while this page held a lock or another ephemeral node',
@@ -106,7 +101,7 @@ export class WaitingCalls {
       }
       const abort = (): void => settle(abortError(signal as AbortSignal))
       const giveUp = (): void => settle(new KeeperError('SessionExpired', 'no connection for a whole session timeout'))
-      const refusal = (): KeeperError | null => (kind === 'write' ? refusalOfWrite(client) : null)
+      const refusal = (): KeeperError | null => refusalOfWrite(client, kind)
       const start = (): void => settle(client === this.#session.client() ? null : refusal())
       const carryOver = (): void => {
         const error = refusal()
@@ -131,11 +126,11 @@ export class WaitingCalls {
     const madeAt = this.#clock.now()
     for (let previous: Client | null = null; ; ) {
       const client = this.#session.client()
-      const isHeldBack = kind === 'write' && this.#session.isInDoubt()
+      const isHeldBack = kind !== 'other' && this.#session.isInDoubt()
       // A write that was sent in an ended session would have an unknown outcome.
       if (isHeldBack) client.holdBack(this.#session.stops().latest)
       // A lock that is released after this call stops counting, but must still cover the write.
-      const isUnderHold = !isHeldBack && ownedNodes.get(client)?.hasKnownNode === true
+      const isUnderHold = !isHeldBack && ownedNodes.get(client)?.countsFor(kind) === true
       this.#running++
       try {
         if (previous === null) return await call(client)
@@ -144,7 +139,7 @@ export class WaitingCalls {
         // Only a call that has certainly not been applied may be repeated.
         const isOver = client.state === 'lost' && hasCode(error, 'SessionExpired') && error.outcome !== 'unknown'
         const hasSuccessor = this.#phase === 'collecting' || this.#session.client() !== client
-        const isRefused = kind === 'write' && (isUnderHold || client.mayOwnNodes)
+        const isRefused = isUnderHold || refusalOfWrite(client, kind) !== null
         if (!isOver || !hasSuccessor || isRefused || this.#timeLeft(client, madeAt) <= 0) throw error
         previous = client
       } finally {

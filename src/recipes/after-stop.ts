@@ -44,9 +44,13 @@ export function repeatable<T>(context: RecipeContext, work: () => Promise<T>, ki
  * Wraps a write that waits behind others, and may get its turn only in the next session. It then
  * rejects if the session of this call has ended with a hold (see `CallKind`).
  */
-export function unlessRefused<T>({ client }: RecipeContext, write: () => Promise<T>): () => Promise<T> {
+export function unlessRefused<T>(
+  { client }: RecipeContext,
+  write: () => Promise<T>,
+  kind: CallKind = 'write',
+): () => Promise<T> {
   return () => {
-    const refusal = refusalOfWrite(client)
+    const refusal = refusalOfWrite(client, kind)
     return refusal === null ? write() : Promise.reject(refusal)
   }
 }
