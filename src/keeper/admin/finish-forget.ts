@@ -17,13 +17,18 @@ interface Waiting {
   readonly onNotice?: ((notice: KeeperEvents['notice']) => void) | undefined
 }
 
+/** Drops the group's secret, and closes the keepers of the user's other groups of its name. */
+export async function leaveGroup(name: string): Promise<void> {
+  for (const kept of await forgetGroup(name)) askOthersToEnd(kept, null)
+}
+
 /**
  * Drops the group's secret, and then closes the keepers, whose pages may reopen immediately. Does
  * nothing and resolves with false if no `forget` is unsealed, because both may be new by then.
  */
 export async function signOut(name: string): Promise<boolean> {
   if ((await unsealedRecords(name)).length === 0) return false
-  await forgetGroup(name)
+  await leaveGroup(name)
   askOthersToEnd(name, null)
   return true
 }

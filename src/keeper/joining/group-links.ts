@@ -1,5 +1,6 @@
 // Determines which `name` of `Keeper.openGroup` a link was made for, and reports a link that no
 // call claims. A group's ensemble is named after that `name`, so the links of all releases show it.
+import { EMPTY, fromBase64Url } from '../../base/bytes.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { Invitation } from './invitation-text.ts'
 
@@ -18,6 +19,16 @@ export const newEnsembleName = (name: string): string => `${name}-${crypto.rando
 /** Returns the `name` with which `openGroup` has created this ensemble, or null if it has not. */
 export const groupNameOf = ({ ensemble, isAppNamed }: Pick<Invitation, 'ensemble' | 'isAppNamed'>): string | null =>
   isAppNamed === true ? null : (GENERATED_NAME.exec(ensemble)?.[1] ?? null)
+
+/**
+ * Reads the ensemble's name from an invitation that was cut short, whose JSON begins with it. The
+ * name is empty if it was cut off too.
+ */
+export function damagedLinkTo(address: string): Pick<Invitation, 'ensemble'> {
+  const encoded = /tk1-((?:[\w-]{4})*)/.exec(address)?.[1] ?? ''
+  const json = new TextDecoder().decode(fromBase64Url(encoded) ?? EMPTY)
+  return { ensemble: /^\{"n":"([^"\\]*)"/.exec(json)?.[1] ?? '' }
+}
 
 /** Records that this page uses an ensemble. It does nothing unless that belongs to a group. */
 export function claim(invited: Pick<Invitation, 'ensemble' | 'isAppNamed'>): void {
@@ -40,7 +51,7 @@ export const withOrigin = (invitation: Invitation): Invitation =>
  * `opened` is the name of the group that ignores the link, and `signal` aborts when it closes.
  */
 export function reportUnclaimed(
-  invited: Invitation,
+  invited: Pick<Invitation, 'ensemble' | 'isAppNamed'>,
   opened: string,
   notice: (notice: KeeperEvents['notice']) => void,
   signal: AbortSignal,
