@@ -21,7 +21,7 @@ test('the page of docs/reference/gateways.md is a client of the servers behind t
     await keeper.close()`
   const [page] = await tabs(1)
   if (page === undefined) throw new Error('no page')
-  expect(await run(page, program)).toEqual(['greeting,zookeeper'])
+  expect(await run(page, program)).toEqual(['greeting,tk,zookeeper'])
   await page.close()
   await proxy.close()
   await gateway.close()

@@ -107,7 +107,7 @@ test('a process serves a guest whose handlers return files from disk, until its 
 
 test('clients reach a server over TCP and through a proxy, and say why they cannot', async () => {
   const gateway = closedLater(await Gateway.start({ listen: HERE, data: folder() }))
-  const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] })
+  const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address], origins: [] })
   const host = await nodeHost()
   const overTcp = await device({ host, server: `127.0.0.1:${gateway.address.port}` })
   const server = `127.0.0.1:${proxy.address.port}`

@@ -25,13 +25,16 @@ test('each mistake gets one line with the remedy', async () => {
     failsWith(work('', empty), /TABKEEPER_LINK .* keeper.invitation/),
     failsWith(work('', empty, '--link', member.slice(0, -20)), /cut short.*ask for it again/),
     failsWith(work('https://app.example.org/guest.html', empty), /# begins a comment: put the link in quotes/),
-    failsWith(work(member, empty, '--session-timeout', '1'), /--session-timeout must be from 2 to 86400 seconds/),
+    failsWith(
+      work(member, empty, '--queue', 'q', '--session-timeout', '1'),
+      /--session-timeout must be from 2 to 86400 seconds/,
+    ),
     failsWith(work('', member), /the link in TABKEEPER_LINK/),
-    failsWith(work(member, 'absent.js'), /absent.js does not exist: name a module/),
-    failsWith(work(member, moduleOf("import './absent.js'")), /install what it imports.*absent.js/),
-    failsWith(work(member, empty), /call serveTasks/),
+    failsWith(work(member, 'absent.js', '--queue', 'q'), /absent.js does not exist: name a module/),
+    failsWith(work(member, moduleOf("import './absent.js'"), '--queue', 'q'), /install what it imports.*absent.js/),
+    failsWith(work(member, empty, '--queue', 'q'), /call serveTasks/),
     failsWith(work(guest, empty, '--always-on'), /needs a member's link/),
-    failsWith(work(member, MODULE, '--data', data), /Another process uses it: stop that one/),
+    failsWith(work(member, MODULE, '--queue', 'q', '--data', data), /Another process uses it: stop that one/),
   ])
 })
 
@@ -41,7 +44,7 @@ test.each(['member', 'guest'] as const)('as a %s it runs tasks, and returns them
   // An environment file leaves such names.
   const names = ['\ufeffTABKEEPER_LINK', 'TABKEEPER_LINK ', '# the link\nexport TABKEEPER_LINK', 'tabkeeper_link']
   const env = Object.fromEntries(names.map((name) => [name, links[role]]))
-  const command = workWith({ env }, MODULE, ...(role === 'member' ? ['--data', folder()] : []))
+  const command = workWith({ env }, MODULE, ...(role === 'member' ? ['--queue', 'q', '--data', folder()] : []))
   await command.waitFor(/joined|as a guest/)
   expect(await (await queue.add('link', null)).result()).toBe('none')
   await command.waitFor(/started link .*finished link/s)
@@ -83,14 +86,25 @@ test('it says why it starts nothing while the files of a task are on an absent d
   }
   await expect.poll(hasServerVoted, PATIENCE).toBe(true)
   await producer.close()
-  const command = work(link, MODULE, '--data', folder())
+  const command = work(link, MODULE, '--queue', 'q', '--data', folder())
   await command.waitFor(/echo \S+ waits: .*holiday.mov.*it is on the producer/)
 })
 
 test('each queue has one slot per core, and the session has the given timeout', async () => {
   const { keeper, links } = await owner()
   for (const name of ['q', 'idle']) await keeper.queue(name).configure({ keep: 1 })
-  const command = work(links.member, MODULE, '--data', folder(), '--session-timeout', '77')
+  const command = work(
+    links.member,
+    MODULE,
+    '--queue',
+    'q',
+    '--queue',
+    'idle',
+    '--data',
+    folder(),
+    '--session-timeout',
+    '77',
+  )
   await command.waitFor(/(working on.*){2}/s)
   await keeper.sync()
   expect(await slotsOf(keeper)).toEqual([usableCores()])
