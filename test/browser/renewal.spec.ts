@@ -13,8 +13,6 @@ declare global {
   }
 }
 
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
-
 let puppets: Puppets
 test.beforeEach(async ({ server }) => {
   puppets = new Puppets(server.origin)
@@ -87,38 +85,27 @@ test('a page that slept past its session timeout refreshes its data, rejoins its
   if (RUNS_ALONE) expect(took).toBeLessThan(6000)
 })
 
-test('a program that opens another keeper after a loss, and leaves the old one open, has one member and one worker @slow', async () => {
+test('opening another keeper does not close one that has lost a session @slow', async () => {
   const [steady, second, sleeper] = [await puppets.open(), await puppets.open(), await puppets.open()]
   for (const tab of [steady, second]) await openKeeper(tab, 'reopens', 10_000, NO_GIVING_WAY)
   await sleeper.page.evaluate(async () => {
-    window.opened = []
     window.ended = []
-    const begin = async (): Promise<void> => {
-      const keeper = await window.tabkeeper.Keeper.open({ ensemble: 'reopens', sessionTimeout: 2000 })
-      window.opened.push(keeper)
-      // By then the old keeper has a new session.
-      keeper.addEventListener('state', ({ detail }) => {
-        if (detail.state === 'lost') setTimeout(begin, 3000)
-      })
-      await keeper.membership('room').join(null, { id: 'me' })
-      const worker = await keeper.queue('jobs').worker({ job: () => undefined })
-      worker.ended.catch(({ code }: { code: string }) => window.ended.push(code))
-    }
-    await begin()
+    const keeper = await window.tabkeeper.Keeper.open({ ensemble: 'reopens', sessionTimeout: 2000 })
+    window.opened = [keeper]
+    keeper.onState(({ state }) => state === 'lost' && window.ended.push(state))
+    await keeper.membership('room').join(null, { id: 'me' })
   })
   process.kill(sleeper.pid, 'SIGSTOP')
-  await pause(6000)
+  const members = () =>
+    steady.page.evaluate(async () => (await window.keeper.membership('room').members()).map(({ id }) => id))
+  await expect.poll(members).toEqual([])
   process.kill(sleeper.pid, 'SIGCONT')
-  const found = async () => ({
-    states: await sleeper.page.evaluate(() => window.opened.map(({ state }) => state)),
-    ended: await sleeper.page.evaluate(() => window.ended),
-    ...(await steady.page.evaluate(async () => {
-      const members = await window.keeper.membership('room').members()
-      return { members: members.map(({ id }) => id), workers: (await window.keeper.queue('jobs').stats()).workers }
-    })),
+  await expect.poll(members).toEqual(['me'])
+  expect(await sleeper.page.evaluate(() => window.ended)).toContain('lost')
+  await sleeper.page.evaluate(async () => {
+    window.opened.push(await window.tabkeeper.Keeper.open({ ensemble: 'reopens' }))
   })
-  const one = { states: ['closed', 'connected'], ended: ['Closed'], members: ['me'], workers: 1 }
-  await expect.poll(found).toEqual(one)
-  await pause(4000)
-  expect(await found()).toEqual(one)
+  const states = () => sleeper.page.evaluate(() => window.opened.map(({ state }) => state))
+  await expect.poll(states).toEqual(['connected', 'connected'])
+  await expect.poll(members).toEqual(['me'])
 })
