@@ -5,7 +5,7 @@ import { followLocalChanges } from '../client/local-changes.ts'
 import { ZXID_PROBE } from '../client/offline-reads.ts'
 import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
-import { type CheckedOptions, warnOfUnused } from './options.ts'
+import type { CheckedOptions } from './options.ts'
 
 export interface OfflineOpening {
   /**
@@ -15,13 +15,10 @@ export interface OfflineOpening {
   start(sessions: Sessions, retired: AbortSignal): Promise<void>
 }
 
-/** Returns null, with a warning, if the backend has no replica to read. */
+/** Returns null if the backend has no replica to read. */
 export function offlineOpening(options: CheckedOptions, backend: Backend): OfflineOpening | null {
   const { askOffline, ensembleId } = backend
-  if (askOffline === undefined) {
-    warnOfUnused(options, ['offline'], 'only a member in a browser reads without a session')
-    return null
-  }
+  if (askOffline === undefined) return null
   const start: OfflineOpening['start'] = (sessions, retired) =>
     new Promise((resolve) => {
       // After a change of the secret, this tab's next `open` waits, and so rejects with WrongSecret.

@@ -85,7 +85,7 @@ testOptions<null>(
         notice: 'function',
       },
       { 'WebSocketProxy.start': (options) => WebSocketProxy.start(options) },
-      { needed: { listen: HERE, zookeeper: [HERE] } },
+      { needed: { listen: HERE, zookeeper: [HERE], token: 'open' } },
     ),
     SignalOptions: about<SignalOptions, null>(
       {

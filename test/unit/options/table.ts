@@ -49,8 +49,8 @@ const show = (value: unknown): string => (typeof value === 'function' ? 'a funct
 
 /**
  * Tests for each call that a wrong value of an option is refused by the option's name, that
- * undefined is as if the option were left out, and that an unknown key is reported once in the
- * console, with the key that was probably meant.
+ * undefined is as if the option were left out, and that an unknown key is refused, with the key
+ * that was probably meant.
  */
 export function testOptions<C>(
   subjects: Readonly<Record<string, Subject<C>>>,
@@ -67,38 +67,36 @@ export function testOptions<C>(
   for (const [name, { kinds, needed = {}, at = '', calls }] of Object.entries(subjects)) {
     const names = Object.keys(kinds)
     const wrong = Object.entries(kinds).flatMap(([key, kind]) => WRONG[kind].map((value) => [key, show(value), value]))
-    describe.each(Object.entries(calls).map(([call, run], i) => [call, run, i] as const))(
-      `${name}, as %s takes them`,
-      (_, call, i) => {
-        let warn: ReturnType<typeof captureWarnings>
-        beforeEach(() => {
-          warn = captureWarnings()
-        })
-        test.each(wrong)('%s: %s is refused', async (key, _, value) => {
-          const said = await outcome(call, { ...needed, [key as string]: value })
-          const path = `BadArguments ${at}${key}`
-          // Or the name of a part of it.
-          const isNamed = said === path || said.startsWith(`${path}.`) || said.startsWith(`${path}[`)
-          expect(isNamed ? path : said).toBe(path)
-        })
+    describe.each(Object.entries(calls))(`${name}, as %s takes them`, (_, call) => {
+      let warn: ReturnType<typeof captureWarnings>
+      beforeEach(() => {
+        warn = captureWarnings()
+      })
+      test.each(wrong)('%s: %s is refused', async (key, _, value) => {
+        const said = await outcome(call, { ...needed, [key as string]: value })
+        const path = `BadArguments ${at}${key}`
+        // Or the name of a part of it.
+        const isNamed = said === path || said.startsWith(`${path}.`) || said.startsWith(`${path}[`)
+        expect(isNamed ? path : said).toBe(path)
+      })
 
-        test('an undefined option is treated as omitted', async () => {
-          const nothing = Object.fromEntries(names.map((key) => [key, undefined]))
-          const said = await outcome(call, { ...nothing, ...needed })
-          expect(said).not.toContain('BadArguments')
-          expect(said).toBe(await outcome(call, needed))
-          expect(warn).not.toHaveBeenCalled()
-        })
+      test('an undefined option is treated as omitted', async () => {
+        const nothing = Object.fromEntries(names.map((key) => [key, undefined]))
+        const said = await outcome(call, { ...nothing, ...needed })
+        expect(said).not.toContain('BadArguments')
+        expect(said).toBe(await outcome(call, needed))
+        expect(warn).not.toHaveBeenCalled()
+      })
 
-        test('an unknown key is named once, with the one that was probably meant', async () => {
-          const [first = ''] = names
-          // Calls with the same options share the warning, so each needs a typo of its own.
-          const typo = `${first}${'abcdefghijklmnopqrstuvwxyz'[i]}`
-          for (let again = 0; again < 2; again++) await outcome(call, { ...needed, [typo]: 1 })
-          expect(warn.mock.calls.flat()).toEqual([expect.stringContaining(`${typo} is unknown`)])
-          expect(warn.mock.calls.flat()).toEqual([expect.stringContaining(`did you mean ${at}${first}?`)])
+      test('an unknown key is refused, with the one that was probably meant', async () => {
+        const [first = ''] = names
+        const typo = `${first}x`
+        await expect(inside((context) => call({ ...needed, [typo]: 1 } as never, context))).rejects.toMatchObject({
+          code: 'BadArguments',
+          path: at + typo,
+          message: expect.stringContaining(`is not an option: did you mean ${at}${first}?`),
         })
-      },
-    )
+      })
+    })
   }
 }

@@ -162,14 +162,19 @@ test('a job with an id has the results of another job in the order of its inputs
   ])
 })
 
-test('another shared value, and the option after, cause a warning', async () => {
+test('another shared value causes a warning, and the option after is refused', async () => {
   const warn = captureWarnings()
   const map = (options: object) => tabs.until(here.queue.map('a', [1], { id: 'j', ...options }))
   await map({ shared: { width: 1, model: photo() } })
   await map({ shared: { model: photo(), width: 1 } })
   expect(warn).not.toHaveBeenCalled()
-  await map({ shared: { width: 2, model: photo() }, after: [] })
-  expect(String(warn.mock.calls)).toMatch(/start the job in its handler.*another shared value/)
+  await map({ shared: { width: 2, model: photo() } })
+  expect(String(warn.mock.calls)).toMatch(/another shared value/)
+  await expect(map({ after: [] })).rejects.toMatchObject({
+    code: 'BadArguments',
+    path: 'after',
+    message: expect.stringContaining('start the job in its handler'),
+  })
 })
 
 test('an iterator keeps no place in its ordered group after a reply was lost with the session', async () => {
