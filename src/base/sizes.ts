@@ -126,6 +126,12 @@ export const identitiesBytesMax = 4096
 export const watchesBytesMax = 256 * 1024 * 1024
 
 /**
+ * The default size of the tree from which a replica refuses its clients' new data and tasks (see
+ * tree/size-limit.ts). A million small nodes take two thirds of it.
+ */
+export const treeBytesMax = 1_000_000_000
+
+/**
  * The total size of the replies that are cached for one session, to answer retried writes (see
  * tree/replies.ts). A client keeps the replies that it has not yet confirmed below this size,
  * unless a single reply is larger.

@@ -3,6 +3,7 @@
 // connections, so that the server recognizes a resend and returns its cached reply. Only
 // Tabkeeper's replicas support that, ZooKeeper servers do not.
 import { ERROR_CODES, errorName, KeeperError } from '../base/errors.ts'
+import { TREE_FULL, TREE_FULL_REMEDY } from '../base/tree-full.ts'
 import { requestWeight } from '../jute/numbers.ts'
 import { isPlainRead } from '../jute/plain-reads.ts'
 import { decodeResponse, type Request } from '../jute/protocol.ts'
@@ -198,9 +199,11 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
 }
 
 /** Converts an error number from the server to a KeeperError. */
-export const failure = (err: number, path: string | undefined): KeeperError =>
-  new KeeperError(errorName(err), undefined, {
+export function failure(err: number, path: string | undefined): KeeperError {
+  if (err === TREE_FULL) return new KeeperError('QuotaExceeded', `QuotaExceeded: ${TREE_FULL_REMEDY}`, { path })
+  return new KeeperError(errorName(err), undefined, {
     path,
     // The server answers ConnectionLoss to a resent request whose cached reply it has dropped.
     outcome: err === ERROR_CODES.ConnectionLoss ? 'unknown' : 'not-applied',
   })
+}

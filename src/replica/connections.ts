@@ -56,7 +56,7 @@ export class Connections {
    * signature. With the signature, a client proves that it owns a key that ACLs can name. Verifying
    * is asynchronous, so the result comes back as the event `keyChecked`.
    */
-  carryOut(order: Exclude<ServerOrder, { kind: 'requested' | 'sync' | 'olderClientRefused' }>): void {
+  carryOut(order: Exclude<ServerOrder, { kind: 'requested' | 'sync' | 'olderClientRefused' | 'treeFull' }>): void {
     const { connection } = order
     if (order.kind === 'reply') this.#reply(connection, order.frame)
     else if (order.kind === 'closeConnection') this.close(connection)

@@ -6,7 +6,7 @@ import type { Grant, Offer } from '../jute/headers.ts'
 import type { Request } from '../jute/protocol.ts'
 import type { SimpleRequest } from '../jute/requests.ts'
 import { aclBytes, type Identity } from '../tree/acl.ts'
-import { type AskedWrite, askedBy } from './answers.ts'
+import { type Answer, type AskedWrite, askedBy } from './answers.ts'
 import type { ConnectionId, ConnectionInfo } from './orders.ts'
 
 /** A request that has no reply yet. */
@@ -28,7 +28,7 @@ export type Pending =
       readonly identities: readonly Identity[]
     }
   /** A write that was not sent to the leader, because it does not fit. */
-  | { readonly kind: 'refused'; readonly xid: number }
+  | { readonly kind: 'refused'; readonly xid: number; readonly answer: Answer }
   | { readonly kind: 'read'; readonly xid: number; readonly request: Request }
   | { readonly kind: 'sync'; readonly xid: number; readonly path: string; readonly tag: number }
 

@@ -45,6 +45,8 @@ export type ServerOrder =
   | { readonly kind: 'sync'; readonly tag: number }
   /** Report that a client of an older release was refused. */
   | { readonly kind: 'olderClientRefused' }
+  /** Report that a write was refused because the tree has reached its size limit. */
+  | { readonly kind: 'treeFull'; readonly bytesMax: number }
 
 /** Where a connection comes from, and what it may do. */
 export interface ConnectionInfo {
@@ -184,6 +186,11 @@ export interface ReplicaServer {
    * before they go to the leader, and all that this replica prepares.
    */
   limitWrites?(ofClients: Admit, ofLeader: Admit): void
+  /**
+   * Sets the size of the tree, in bytes, from which this replica refuses new data and tasks of its
+   * own clients. It prepares and applies the writes of other replicas regardless.
+   */
+  limitTree?(bytesMax: number): void
   /**
    * Turns a request into a txn, checked against the tree and everything that is prepared and not
    * yet applied. Never fails: a request that cannot be done becomes an error txn. Txns are

@@ -250,6 +250,10 @@ export class Server implements ReplicaServer {
     this.#admitProposal = ofLeader
   }
 
+  limitTree(bytesMax: number): void {
+    this.#clients.treeBytesMax = bytesMax
+  }
+
   startLeading(now: number): void {
     this.#leader = new Leader(this.#state, this.#options, now)
   }

@@ -17,10 +17,13 @@ export type Growth = 'deleting' | 'releasing' | 'neutral' | 'moving' | 'growing'
 export type Admit = (bytes: number, growth: () => Growth) => boolean
 
 /** The bytes that a neutral write may add to a node, and that its ephemeral nodes may have. */
-const NEUTRAL_BYTES = 512
-const EPHEMERAL_BYTES = 4096
+export const NEUTRAL_BYTES = 512
+export const EPHEMERAL_BYTES = 4096
 /** The bytes that a node may have if a fenced write creates it, as for a prefetched lease. */
 const MARK_BYTES = 16
+
+export const isEphemeral = (flags: number): boolean =>
+  flags === CREATE_FLAGS.ephemeral || flags === CREATE_FLAGS.ephemeralSequential
 
 export function growthOf(request: Request, tree: ZnodeTree): Growth {
   const ops: readonly (Request | MultiOp)[] = request.kind === 'multi' ? request.ops : [request]
@@ -38,7 +41,7 @@ export function growthOf(request: Request, tree: ZnodeTree): Growth {
     let most = node === undefined ? newBytesMax : allowed
     if ('flags' in op) {
       addedNodes++
-      if (op.flags === CREATE_FLAGS.ephemeral || op.flags === CREATE_FLAGS.ephemeralSequential) most = EPHEMERAL_BYTES
+      if (isEphemeral(op.flags)) most = EPHEMERAL_BYTES
     }
     excess += bytes - allowed
     hasNewData ||= bytes > most

@@ -12,6 +12,13 @@ import { Children, systemZnode, Znode, type ZnodeFields } from './znode.ts'
 
 const NONE: ReadonlySet<string> = new Set()
 
+/** The heap that a node takes in Node besides its path and data, by the benchmark `tree`. */
+const NODE_BYTES = 600
+
+/** Estimates the memory that a node takes, in bytes. */
+export const bytesOfNode = ({ path, data }: Pick<ZnodeFields, 'path' | 'data'>): number =>
+  NODE_BYTES + path.length + (data?.length ?? 0)
+
 /**
  * The znodes by path, with counts and indexes. Every change updates the *digest*, a sum of hashes
  * by which replicas compare their state. ZooKeeper: DataTree.
@@ -36,6 +43,7 @@ export class ZnodeTree {
    */
   #era = 0
   #dataBytes = 0
+  #pathBytes = 0
 
   constructor(digest: Digest) {
     this.#digest = digest
@@ -54,6 +62,11 @@ export class ZnodeTree {
 
   get dataBytes(): number {
     return this.#dataBytes
+  }
+
+  /** The sum of `bytesOfNode` over all nodes. */
+  get bytes(): number {
+    return NODE_BYTES * this.#nodes.size + this.#pathBytes + this.#dataBytes
   }
 
   get(path: string): Znode | undefined {
@@ -98,6 +111,7 @@ export class ZnodeTree {
     node.countIn(this.#digest, -1)
     this.#nodes.delete(path)
     this.#dataBytes -= node.data?.length ?? 0
+    this.#pathBytes -= path.length
     this.#reapable.delete(path)
     const ephemerals = this.#ephemerals.get(node.owner)
     if (ephemerals?.delete(path) && ephemerals.size === 0) this.#ephemerals.delete(node.owner)
@@ -166,6 +180,7 @@ export class ZnodeTree {
     this.#nodes.set(node.path, node)
     node.countIn(this.#digest, 1)
     this.#dataBytes += node.data?.length ?? 0
+    this.#pathBytes += node.path.length
     this.#index(node)
     return node
   }

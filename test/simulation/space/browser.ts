@@ -19,9 +19,11 @@ export class FullBrowser {
   clients: readonly Client[] = []
   readonly #marks: Record<string, number> = {}
 
-  constructor(tabs: number, quota: number) {
+  /** `treeLimits` has the option `treeBytesMax` of each tab. */
+  constructor(tabs: number, quota: number, treeLimits: readonly number[] = []) {
     this.quota = new Quota(this.time, quota)
-    const open = (id: number): Tab => new Tab(this.time, id, { browser: 'the browser' }, this.quota.openLog)
+    const open = (id: number): Tab =>
+      new Tab(this.time, id, { browser: 'the browser', treeBytesMax: treeLimits[id - 1] }, this.quota.openLog)
     this.tabs = Array.from({ length: tabs }, (_, at) => open(at + 1))
   }
 

@@ -1,6 +1,6 @@
 // The tabs of one browser fill its quota with nodes and files, and are reloaded. From whatever
 // state that leads to, a page must open, find every acknowledged write, delete, and write again.
-// Each seed then lets a full queue drain (drain.ts).
+// Each seed then lets a full queue drain (drain.ts), and fills the tree (tree-limit.ts).
 import { hasCode } from '../../../src/base/errors.ts'
 import type { Client } from '../../../src/client/client.ts'
 import { reservingDraft } from '../../../src/files/reserving-draft.ts'
@@ -8,6 +8,7 @@ import { during } from '../../unit/replica/virtual-time.ts'
 import { Random } from '../random.ts'
 import { FullBrowser, type SpaceReport } from './browser.ts'
 import { DrainRun } from './drain.ts'
+import { TreeLimitRun } from './tree-limit.ts'
 
 const STEPS = 60
 
@@ -26,11 +27,14 @@ export class SpaceRun {
   }
 
   async live(): Promise<SpaceReport> {
-    const report = await this.#browser.report(this.#play())
-    if (report.failure !== null) return report
-    const { failure, virtualMs, marks } = await new DrainRun(this.#seed).live()
-    for (const [mark, count] of Object.entries(report.marks)) marks[mark] = (marks[mark] ?? 0) + count
-    return { failure, virtualMs: report.virtualMs + virtualMs, marks }
+    let report = await this.#browser.report(this.#play())
+    for (const Run of [DrainRun, TreeLimitRun]) {
+      if (report.failure !== null) break
+      const { failure, virtualMs, marks } = await new Run(this.#seed).live()
+      for (const [mark, count] of Object.entries(report.marks)) marks[mark] = (marks[mark] ?? 0) + count
+      report = { failure, virtualMs: report.virtualMs + virtualMs, marks }
+    }
+    return report
   }
 
   async #play(): Promise<void> {

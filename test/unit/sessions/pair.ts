@@ -29,6 +29,7 @@ export class Pair {
   readonly syncs: number[] = []
   /** How often the servers have reported a client of an older release. */
   olderClients = 0
+  fullTrees = 0
   /** Proofs of keys that came over connections of the first replica, and are not checked yet. */
   readonly checks: Extract<ServerOrder, { readonly kind: 'checkKey' }>[] = []
   now = 1000
@@ -50,6 +51,7 @@ export class Pair {
       else if (order.kind === 'checkKey') this.checks.push(order)
       else if (order.kind === 'closeConnection') this.closed.set(order.connection, order.reason)
       else if (order.kind === 'olderClientRefused') this.olderClients++
+      else if (order.kind === 'treeFull') this.fullTrees++
       else this.frames.set(order.connection, [...(this.frames.get(order.connection) ?? []), order.frame])
     }
   }
