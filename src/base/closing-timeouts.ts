@@ -65,9 +65,14 @@ export const SHUTDOWN_MS: number = HAND_OVER_MS + 4 * TIMES.tick
  */
 export const SHUTDOWN_DURING_CHANGE_MS: number = SHUTDOWN_MS + TIMES.silence
 /**
+ * How long a leader that ends for a newer version waits for the other members to requeue their
+ * tasks. They end too, and one that takes longer counts as silent.
+ */
+export const OTHERS_REQUEUE_MS: number = TIMES.silence
+/**
  * How long a replica that a newer tab replaces waits for other devices to pass it their votes. They
  * end too, and the newer tab can use only the votes in its own browser.
  */
-export const COLLECT_VOTES_MS: number = SHUTDOWN_MS + HAND_OVER_MS
+export const COLLECT_VOTES_MS: number = OTHERS_REQUEUE_MS + SHUTDOWN_MS
 /** How long a page waits for its worker to release the replica, before it terminates the worker. */
 export const WORKER_EXIT_MS: number = SHUTDOWN_DURING_CHANGE_MS + 6 * TIMES.tick

@@ -1,5 +1,5 @@
 // The waits and timeouts of a replica's graceful shutdown.
-import { SHUTDOWN_DURING_CHANGE_MS, SHUTDOWN_MS } from '../base/closing-timeouts.ts'
+import { OTHERS_REQUEUE_MS, SHUTDOWN_DURING_CHANGE_MS, SHUTDOWN_MS } from '../base/closing-timeouts.ts'
 import { TIMES } from '../base/limits.ts'
 import { configOf, configZxid } from '../zab/history.ts'
 import { amVoter, type Peer } from '../zab/peer.ts'
@@ -40,9 +40,20 @@ export function untilNotNeeded(platform: Platform, peer: Readonly<Peer>, ended: 
     // If its role has changed, it has stepped down. It is needed again only if it leads now.
     return peer.role === role ? isNeeded(peer) : peer.role.kind === 'leading'
   }
+  return tickWhile(platform, () => !ended() && isStillNeeded())
+}
+
+/** Waits while `isAwaited` returns true, for at most OTHERS_REQUEUE_MS. */
+export function untilRequeued(platform: Platform, isAwaited: () => boolean): Promise<void> {
+  const until = platform.now() + OTHERS_REQUEUE_MS
+  return tickWhile(platform, () => platform.now() < until && isAwaited())
+}
+
+/** Resolves at the first tick at which `condition` returns false. */
+function tickWhile(platform: Platform, condition: () => boolean): Promise<void> {
   return new Promise((resolve) => {
     const stop = platform.every(TIMES.tick, () => {
-      if (!ended() && isStillNeeded()) return
+      if (condition()) return
       stop()
       resolve()
     })

@@ -131,6 +131,8 @@ export interface ReplicaServer {
    * release its tasks.
    */
   saidGoodbye?(session: SessionId): void
+  /** True if `ServerOptions.lastRequests` has something to clean up for any session. */
+  anyNeedsCleanup?(): boolean
   /**
    * True if the session, whose client is connected here, may read and write this node. Also true if
    * the node does not exist.

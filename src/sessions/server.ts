@@ -191,6 +191,10 @@ export class Server implements ReplicaServer {
     return this.#closingRequests(session).length > 0
   }
 
+  anyNeedsCleanup(): boolean {
+    return [...this.#state.sessions.values()].some(({ id }) => this.needsCleanup(id))
+  }
+
   endSession(session: SessionId): readonly ServerOrder[] {
     const closingRequests = this.#saidGoodbye.has(session) ? this.#closingRequests(session) : []
     return requests(
