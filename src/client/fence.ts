@@ -145,6 +145,11 @@ export class Fence implements Disposable {
     return Promise.all(ops.map(pin))
   }
 
+  /** Records that this page has created a node, for a write that is no transaction. */
+  created(path: string, zxid: Zxid): void {
+    for (const section of this.#sections) section.wrote([path], zxid, 'unguarded')
+  }
+
   [Symbol.dispose](): void {
     for (const end of this.#retained.splice(0)) end()
   }

@@ -6,6 +6,7 @@ import { unlessAborted } from '../client/abort.ts'
 import type { CallOptions, Op, Stat, WatchEvent, ZnodeClient } from '../client/api.ts'
 import { holdDeadlines } from '../client/hold-deadline.ts'
 import { ownedNodes } from '../client/owned-nodes.ts'
+import { scopeOf } from '../client/scope.ts'
 import { noteReleased } from './after-stop.ts'
 import type { RecipeContext } from './context.ts'
 import type { LockMode } from './lock-queue.ts'
@@ -22,7 +23,10 @@ import { sessionEnd, settleOutcome, untilAnswered } from './retry.ts'
  */
 export type LossCause = 'suspended' | 'lost' | 'revoked' | 'released'
 
-/** The abort reason of the `signal` of a {@link Hold} or a {@link Leadership}. */
+/**
+ * The abort reason of the `signal` of a {@link Hold} or a {@link Leadership}, and the error of a
+ * write that was refused because it was called under a lost lock or term. That write had no effect.
+ */
 export class LockLostError extends Error {
   /** Always `'LockLostError'`. */
   override readonly name = 'LockLostError'
@@ -41,13 +45,13 @@ export class LockLostError extends Error {
  * When the `signal` of a {@link Hold} aborts after the connection is lost.
  *
  * - `suspended`: as soon as the connection is interrupted.
- * - `lost`: only when the session has ended. Protect your writes with `guard()`.
+ * - `lost`: only when the session has ended.
  *
  * Without a policy, a hold survives a short interruption, such as a change of the ensemble's
  * leader. Its signal aborts about half a session timeout after the last contact, before the session
  * can expire. It aborts immediately if the session timeout is 5 s or less, with the role `client`,
  * with the option `server`, and in a test ensemble. A page that is asleep learns of the loss too
- * late, so protect your writes with `guard()` in any case.
+ * late, so protect writes to other systems with the fencing token.
  */
 export type LossPolicy = 'suspended' | 'lost'
 
@@ -71,6 +75,8 @@ export interface FencingToken {
 /**
  * A lock, or permits of a semaphore, that this page holds. The hold ends with `release`, with its
  * session, or when another client deletes its node. `await using` releases it.
+ *
+ * A lock protects the page's writes until `release`: see {@link Locks}. So release a lost hold too.
  */
 export interface Hold extends AsyncDisposable {
   /** The name of the lock or semaphore. */
@@ -90,10 +96,14 @@ export interface Hold extends AsyncDisposable {
   readonly asked: AbortSignal
   /**
    * Returns an operation for a `multi`. It makes the whole transaction fail with `NoNode` once the
-   * lock is no longer held.
+   * lock is no longer held. Writes that replace or delete data without a version get it
+   * automatically, so only other transactions need it, such as one that only creates nodes.
    */
   guard(): Op
-  /** Releases the lock. Resolves when its node is deleted. Idempotent. */
+  /**
+   * Releases the lock, after the writes that were called under it have settled. Resolves when its
+   * node is deleted. Idempotent.
+   */
   release(): Promise<void>
 }
 
@@ -116,6 +126,20 @@ interface Grant extends Pick<Hold, 'name' | 'mode'> {
   readonly earlier?: Promise<unknown> | undefined
 }
 
+/** A hold, and what its `Section` needs to know and do besides. */
+export interface OpenedHold {
+  readonly hold: Hold
+  /**
+   * Aborts with a LockLostError when the page learns that the node is gone. The hold's own signal
+   * may abort earlier, in an interruption that the session survives.
+   */
+  readonly gone: AbortSignal
+  /** Aborts the hold's signal as `release` does, but keeps the node. */
+  stop(): void
+  /** Reports that a guard has found the node missing. */
+  noteDeleted(): void
+}
+
 /** When a confirming write was sent, and for how many milliseconds after that a hold may open. */
 interface Confirmation {
   readonly sentAt: number
@@ -123,7 +147,7 @@ interface Confirmation {
 }
 
 /** The confirmation with which each session has opened its latest hold. */
-const lastUsed = new WeakMap<ZnodeClient, Confirmation>()
+const newLastUsed = (): { confirmation?: Confirmation } => ({})
 
 /**
  * Restarts the session's timeout at the leader, or rejects if the session or its node is gone. A
@@ -151,11 +175,20 @@ export async function openHold(
   { client, clock }: Pick<RecipeContext, 'client' | 'clock'>,
   grant: Grant,
   signal: AbortSignal,
-): Promise<Hold> {
+): Promise<OpenedHold> {
   const { name, mode, path, policy, fence, earlier } = grant
   const end = new AbortController()
   const lose = (loss: LossCause): void => {
     if (!end.signal.aborted) end.abort(new LockLostError(name, loss))
+  }
+  const gone = new AbortController()
+  let released: Promise<void> | null = null
+  const vanish = (loss: LossCause): void => {
+    if (gone.signal.aborted) return
+    const error = new LockLostError(name, released === null ? loss : 'released')
+    // The listeners of the hold's signal may write, so its section must know first.
+    gone.abort(error)
+    end.abort(error)
   }
   // Aborts when another page asks for the lock, with the text that it wrote as the reason.
   const asked = new AbortController()
@@ -170,14 +203,16 @@ export async function openHold(
     return stat
   }
   const changed = ({ type }: WatchEvent): void => {
-    if (type === 'NodeDeleted') lose('revoked')
-    else if (!end.signal.aborted) look().catch((error: unknown) => lose(hasCode(error, 'NoNode') ? 'revoked' : 'lost'))
+    if (type === 'NodeDeleted') vanish('revoked')
+    else if (!gone.signal.aborted && released === null)
+      look().catch((error: unknown) => vanish(hasCode(error, 'NoNode') ? 'revoked' : 'lost'))
   }
   const deadline = policy === undefined ? holdDeadlines.get(client) : undefined
   let confirmation: Confirmation = {
     sentAt: grant.confirmedAt ?? Number.NEGATIVE_INFINITY,
     ageMax: confirmEvery(client.sessionTimeout),
   }
+  const lastUsed = scopeOf(client).part(newLastUsed)
   const age = (): number => clock.now() - confirmation.sentAt
   const isUnconfirmed = (): boolean => deadline?.isInDoubt === true || age() > confirmation.ageMax
   let stat: Stat
@@ -196,7 +231,7 @@ export async function openHold(
       if (earlier !== undefined) {
         await unlessAborted(earlier, signal)
         // Otherwise each request of a burst would confirm the session again, one after the other.
-        const last = lastUsed.get(client)
+        const last = lastUsed.confirmation
         if (last !== undefined && last.sentAt >= confirmation.sentAt) confirmation = last
       }
     } while (isUnconfirmed() || (policy !== 'lost' && client.state === 'suspended'))
@@ -206,27 +241,29 @@ export async function openHold(
     if (end.signal.aborted || stat.ephemeralOwner !== client.sessionId)
       throw new KeeperError('NoNode', `not owned by this session: ${path}`, { path })
   } catch (error) {
-    lose('lost')
+    vanish('lost')
     throw error
   }
   client.onState(
     ({ state }) => {
-      if (state === 'lost' || state === 'closed') lose('lost')
+      if (state === 'lost' || state === 'closed') vanish('lost')
       else if (state === 'suspended' && policy !== 'lost' && deadline === undefined) lose('suspended')
     },
-    { signal: end.signal },
+    { signal: gone.signal },
   )
-  lastUsed.set(client, confirmation)
+  lastUsed.confirmation = confirmation
   ownedNodes.get(client)?.claim(path)
   deadline?.add(() => lose('suspended'), end.signal, age())
-  let released: Promise<void> | null = null
-  const release = (): Promise<void> => {
+  const stop = (): void => {
     if (!end.signal.aborted) noteReleased(client, path)
     lose('released')
-    released ??= deleteEphemeral(client, path)
+  }
+  const release = (): Promise<void> => {
+    stop()
+    released ??= deleteEphemeral(client, path).then(() => vanish('released'))
     return released
   }
-  return {
+  const hold: Hold = {
     name,
     mode,
     token: { zxid: fence ?? stat.czxid, path, version: stat.version },
@@ -236,6 +273,7 @@ export async function openHold(
     release,
     [Symbol.asyncDispose]: release,
   }
+  return { hold, gone: gone.signal, stop, noteDeleted: () => vanish(sessionEnd(client) === null ? 'revoked' : 'lost') }
 }
 
 /**

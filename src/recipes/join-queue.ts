@@ -6,6 +6,7 @@ import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { unlessAborted } from '../client/abort.ts'
 import type { Data, ZnodeClient } from '../client/api.ts'
+import { scopeOf } from '../client/scope.ts'
 import { inTurn } from './call-order.ts'
 import { nonce, type Random } from './context.ts'
 import { type LockMode, stealLock } from './lock-queue.ts'
@@ -26,8 +27,8 @@ interface Request {
   readonly reject: (error: unknown) => void
 }
 
-/** For each session and queue, the batch that has not started yet and still accepts requests. */
-const gathering = new WeakMap<ZnodeClient, Map<string, Request[]>>()
+/** For each queue of a session, the batch that has not started yet and still accepts requests. */
+const newGathering = (): Map<string, Request[]> => new Map()
 
 /**
  * Joins a queue behind all earlier requests of this session, and resolves with the path of the new
@@ -61,7 +62,7 @@ export function enterQueue(
  * Like `stealLock`, after this session's earlier requests have joined and before its later ones do.
  */
 export function stealInTurn(client: ZnodeClient, random: Random, queue: string, signal: AbortSignal): Promise<string> {
-  gathering.get(client)?.delete(queue)
+  scopeOf(client).part(newGathering).delete(queue)
   const created = inTurn({ client }, queue, async () => {
     signal.throwIfAborted()
     return stealLock(client, random, queue, signal)
@@ -79,11 +80,11 @@ function unlessGivenUp(client: ZnodeClient, created: Promise<string>, signal: Ab
 
 /** Returns the batch that a new request joins, and schedules it if it is new. */
 function nextBatch(client: ZnodeClient, queue: string): Request[] {
-  const batches = gathering.get(client) ?? new Map<string, Request[]>()
+  const batches = scopeOf(client).part(newGathering)
   const open = batches.get(queue)
   if (open !== undefined && open.length < BATCH_MAX) return open
   const batch: Request[] = []
-  gathering.set(client, batches.set(queue, batch))
+  batches.set(queue, batch)
   void inTurn({ client }, queue, async () => {
     if (batches.get(queue) === batch) batches.delete(queue)
     const ready: Request[] = []

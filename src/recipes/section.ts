@@ -1,0 +1,161 @@
+// A *section* is the time in which a program works under a hold: until its callback settles, or it
+// calls `release`. client/fence.ts describes what that means for the page's writes.
+import { swallow } from '../base/debug.ts'
+import type { Zxid } from '../base/zxid.ts'
+import { unlessAborted } from '../client/abort.ts'
+import type { ZnodeClient } from '../client/api.ts'
+import type { Clock } from '../client/clock.ts'
+import { type FencedSection, sectionsOf } from '../client/fence.ts'
+import { ownedNodes } from '../client/owned-nodes.ts'
+import { waitingCalls } from '../client/waiting-calls.ts'
+import type { RecipeContext } from './context.ts'
+import { type Hold, LockLostError, type OpenedHold } from './hold.ts'
+import { settleOutcome } from './retry.ts'
+
+/**
+ * How long a section refuses all blind writes after the page has learned of its loss, in
+ * milliseconds. Most sections end in this time. Refusing only changed nodes protects less, because
+ * the next holder may have read a node that it has not written yet.
+ */
+const STRICT_MS = 5000
+/** The most nodes that a section remembers as written by this page. */
+const WRITTEN_MAX = 10_000
+
+export class Section implements FencedSection {
+  /** The hold for the program. Its `release` ends the section. */
+  readonly hold: Hold
+  readonly path: string
+  readonly #client: ZnodeClient
+  readonly #clock: Clock
+  readonly #what: string
+  readonly #opened: OpenedHold
+  /** The pending writes that were called in this section. */
+  readonly #writes = new Set<Promise<void>>()
+  /** The hold's node existed at this zxid, so no later holder had written anything yet. */
+  #heldAt: Zxid
+  /** The zxids of this page's writes after `#heldAt`, by path. */
+  readonly #written = new Map<string, Zxid>()
+  /** When the page learned that the hold's node is gone. */
+  #lostAt: number | null = null
+  #released: Promise<void> | null = null
+  #isDeleting = false
+  /** Aborts if the hold's node is gone before this page has deleted it. */
+  readonly #loss = new AbortController()
+
+  /** `what` names the hold in messages, such as `the lock "stock"`. */
+  constructor({ client, clock }: Pick<RecipeContext, 'client' | 'clock'>, what: string, opened: OpenedHold) {
+    this.#client = client
+    this.#clock = clock
+    this.#what = what
+    this.#opened = opened
+    this.path = opened.hold.token.path
+    this.#heldAt = opened.hold.token.zxid
+    const release = (): Promise<void> => {
+      sectionsOf(client).delete(this)
+      return this.surrender()
+    }
+    this.hold = { ...opened.hold, release, [Symbol.asyncDispose]: release }
+    const lost = (): void => {
+      this.#lostAt = clock.now()
+      // Closing the keeper gives up its holds on purpose.
+      if (!this.#isDeleting && client.state !== 'closed') this.#loss.abort(opened.gone.reason)
+    }
+    if (opened.gone.aborted) lost()
+    opened.gone.addEventListener('abort', lost)
+  }
+
+  /** Makes the section fence the keeper's writes. Call it if the hold excludes other pages. */
+  protect(): this {
+    sectionsOf(this.#client).add(this)
+    ownedNodes.get(this.#client)?.leaveToFence(this.path)
+    return this
+  }
+
+  get state(): FencedSection['state'] {
+    if (this.#lostAt === null) return 'held'
+    return this.#clock.now() - this.#lostAt < STRICT_MS ? 'lost' : 'abandoned'
+  }
+
+  retain(): () => void {
+    let settle = (): void => undefined
+    const write = new Promise<void>((resolve) => {
+      settle = resolve
+    })
+    this.#writes.add(write)
+    return () => {
+      this.#writes.delete(write)
+      settle()
+    }
+  }
+
+  wrote(paths: readonly string[], zxid: Zxid, proof: 'guarded' | 'unguarded'): void {
+    if (proof === 'guarded' && zxid > this.#heldAt) this.#heldAt = zxid
+    if (proof === 'unguarded') for (const path of paths) this.#written.set(path, zxid)
+    for (const [path, at] of this.#written) {
+      if (at > this.#heldAt && this.#written.size <= WRITTEN_MAX) break
+      this.#written.delete(path)
+    }
+  }
+
+  owns(path: string, mzxid: Zxid): boolean {
+    return mzxid <= this.#heldAt || mzxid <= (this.#written.get(path) ?? this.#heldAt)
+  }
+
+  refusal(): Error {
+    // A guard can fail before the watch reports the deletion.
+    this.#opened.noteDeleted()
+    const { loss } = this.#opened.gone.reason as LockLostError
+    const remedy = 'Release the lost hold or let its callback end, acquire it again, and read the data again'
+    const message = `The write was refused, because ${this.#what} is not held any more (${loss}) and another page may have had it since. ${remedy}.`
+    return Object.assign(new LockLostError(this.#what, loss), { message })
+  }
+
+  /**
+   * Aborts the hold's signal, and deletes its node when the pending writes have settled, so that
+   * the next holder reads them. The section stays open. Idempotent.
+   */
+  surrender(): Promise<void> {
+    if (this.#released !== null) return this.#released
+    const { hold, gone, stop } = this.#opened
+    const isInDoubt = hold.signal.aborted || waitingCalls.get(this.#client)?.isClear() === false
+    const release = (): Promise<void> => {
+      this.#isDeleting = true
+      return hold.release()
+    }
+    stop()
+    // A listener of the signal may have called `release`.
+    if (this.#released !== null) return this.#released
+    const pending = [...this.#writes]
+    // After a sync, the hold's watch has reported whether the node has survived.
+    if (isInDoubt && !gone.aborted) pending.push(settleOutcome(this.#client, this.path).catch(swallow()))
+    this.#released = pending.length === 0 ? release() : unlessAborted(Promise.all(pending), gone).then(release, release)
+    return this.#released
+  }
+
+  /**
+   * Runs the callback, and releases the hold. Rejects with an AbortError as soon as another page
+   * may have had the hold meanwhile. The callback keeps running then, and its section stays open.
+   */
+  run<T>(callback: (hold: Hold) => T | PromiseLike<T>): Promise<T> {
+    const { signal } = this.#loss
+    const lost = new Promise<never>((_, reject) => {
+      const abort = (): void => reject(new DOMException((signal.reason as LockLostError).message, 'AbortError'))
+      if (signal.aborted) abort()
+      signal.addEventListener('abort', abort)
+    })
+    const work = async (): Promise<T> => {
+      try {
+        return await callback(this.hold)
+      } finally {
+        await this.hold.release()
+      }
+    }
+    return Promise.race([lost, work()])
+  }
+}
+
+/** Ends the sections of a lock that this page has stolen from itself, or it could not write. */
+export function endSections(client: ZnodeClient, queue: string): void {
+  const sections = sectionsOf(client)
+  for (const section of sections) if (section.path.startsWith(`${queue}/`)) sections.delete(section)
+}
