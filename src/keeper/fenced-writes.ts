@@ -9,6 +9,7 @@ import { signalOf, VERSION_OPTIONS } from '../client/call-options.ts'
 import type { Created } from '../client/create.ts'
 import { captureFence, type Fence, type FencedSection, isBlind, sectionsOf, type WriteKind } from '../client/fence.ts'
 import { checkOptions } from '../client/known-options.ts'
+import { sessionError } from '../client/session-error.ts'
 import type { Sessions } from '../client/sessions.ts'
 import { checkDeletePath } from '../client/transactions.ts'
 
@@ -18,8 +19,14 @@ function kindOf(ops: readonly Op[]): WriteKind {
   return ops.some((op) => isBlind(op) && !checked.has(op.path)) ? 'blind' : 'conditional'
 }
 
+/** A write may have to wait, and the program may change its bytes meanwhile. */
+function copyData(data: Data, argument?: string): Data {
+  const bytes = checkData(data, argument)
+  return bytes !== null && bytes === data ? new Uint8Array(bytes) : bytes
+}
+
 const copyOf = (op: Op, at: number): Op =>
-  'data' in op && op.data !== undefined ? { ...op, data: checkData(op.data, `ops[${at}].data`) } : { ...op }
+  'data' in op && op.data !== undefined ? { ...op, data: copyData(op.data, `ops[${at}].data`) } : { ...op }
 
 export class FencedWrites {
   readonly #sessions: Sessions
@@ -55,7 +62,7 @@ export class FencedWrites {
   }
 
   async #create(path: string, data: Data | undefined, given: CreateOptions | undefined): Promise<Created> {
-    const bytes = checkData(data ?? null)
+    const bytes = copyData(data ?? null)
     const options = typeof given === 'object' && given !== null ? { ...given } : given
     return this.#inOrder('conditional', checkSignal(options?.signal), async (fence) => {
       const created = await this.#sessions.calls.create(path, bytes, options)
@@ -72,7 +79,7 @@ export class FencedWrites {
   async #setData(path: string, data: Data, options: VersionOptions = {}): Promise<Stat> {
     checkPath(path)
     const version = checkVersion(checkOptions(options, VERSION_OPTIONS))
-    const result = await this.#single({ op: 'setData', path, data: checkData(data), version }, options)
+    const result = await this.#single({ op: 'setData', path, data: copyData(data), version }, options)
     return (result as Extract<OpResult, { readonly op: 'setData' }>).stat
   }
 
@@ -83,9 +90,7 @@ export class FencedWrites {
     } catch (error) {
       if (!(error instanceof KeeperError)) throw error
       const { code, message, outcome, cause } = error
-      throw error.results === undefined && error.path !== undefined
-        ? error
-        : new KeeperError(code, message, { path: op.path, outcome, cause })
+      throw sessionError(code, message, { path: op.path, outcome, cause })
     }
   }
 
