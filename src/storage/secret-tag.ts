@@ -19,20 +19,36 @@ export async function secretTag(linkKey: Uint8Array): Promise<string> {
 /** Reads the identity record from a replica's database. */
 export type ReadIdentity = (identity: Identity) => Promise<IdentityRecord | undefined>
 
+/** The tags of this browser's ensembles of one name. */
+export interface StoredTags {
+  /** The tag of each ensemble that has one. Any secret opens the others. */
+  readonly tags: ReadonlyMap<EnsembleId, string>
+  /** The logs that were read, and have no tag. */
+  readonly untagged: readonly LocalIdentity[]
+}
+
 /**
- * Returns the secret's tag for each ensemble that this browser has opened; null if any secret opens
- * it. All logs of an ensemble have the same tag, so only one is read.
+ * Reads the tags. An ensemble that began without a secret may have one in only some of its logs, so
+ * with `until: 'tag'` its logs are read until one has it. With `until: 'log'`, one log of each
+ * ensemble is read, which keeps opening fast for the many tabs of an ensemble without a secret.
  */
 export async function storedTags(
   local: readonly LocalIdentity[],
   read: ReadIdentity,
-): Promise<Map<EnsembleId, string | null>> {
-  const tags = new Map<EnsembleId, string | null>()
-  for (const { identity } of local) {
-    if (tags.has(identity.ensemble)) continue
+  until: 'tag' | 'log',
+): Promise<StoredTags> {
+  const tags = new Map<EnsembleId, string>()
+  const untagged: LocalIdentity[] = []
+  const finished = new Set<EnsembleId>()
+  for (const one of local) {
+    const { ensemble } = one.identity
+    if (finished.has(ensemble)) continue
     // Skip records that cannot be read, and those that no worker has opened yet.
-    const record = await read(identity).catch(swallow())
-    if (record !== undefined && record.incarnation !== UNOPENED) tags.set(identity.ensemble, record.secretTag ?? null)
+    const record = await read(one.identity).catch(swallow())
+    if (record === undefined || record.incarnation === UNOPENED) continue
+    if (record.secretTag === undefined) untagged.push(one)
+    else tags.set(ensemble, record.secretTag)
+    if (until === 'log' || tags.has(ensemble)) finished.add(ensemble)
   }
-  return tags
+  return { tags, untagged }
 }

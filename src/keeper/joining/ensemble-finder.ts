@@ -52,8 +52,12 @@ const DENIED: ReadonlyMap<string, string> = new Map([
   ['full', 'the signaling server cannot remember another ensemble, because it is full or its store fails'],
 ])
 
-/** Appended to a notice only if no signaling server can have the ensemble's data. */
-const CREATE_ADVICE = " Open it with create: 'always' to create one here, or use an invitation."
+/**
+ * Appended to a notice only if no signaling server can have the ensemble's data. Unlike
+ * `create: 'always'`, this remedy opens the same ensemble if it is repeated.
+ */
+const CREATE_ADVICE =
+  ' To create it here, open it once with the same secret but without `signaling`. Or use an invitation.'
 
 interface Status {
   readonly url: string

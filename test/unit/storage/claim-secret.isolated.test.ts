@@ -40,22 +40,45 @@ describe('an ensemble that is opened with a secret', () => {
     expect(await code(claim())).toBe(ensemble)
   })
 
-  it('accepts any secret if it was created without one, because the first secret may be mistyped', async () => {
+  it('belongs to the first secret if it was created without one, and its owner can still open it without one', async () => {
     const { claim } = browser()
-    const plain = await claim()
-    await plain.release()
-    await (await claim({ secretTag: 'rde' })).release()
-    expect(await code(claim({ secretTag: 'red' }))).toBe(plain.recovered.ensemble)
+    const { ensemble } = (await claim().then(released)).recovered
+    expect(await code(claim({ secretTag: null }).then(released))).toBe(ensemble)
+    expect(await code(claim({ secretTag: 'rde' }).then(released))).toBe(ensemble)
+    for (let round = 0; round < 2; round++) {
+      for (const secretTag of ['red', null]) {
+        const message = expect.stringMatching(/neither `secret` nor `signaling`/)
+        await expect(claim({ secretTag })).rejects.toMatchObject({ code: 'WrongSecret', message })
+        expect(await code(claim({ secretTag, create: 'never', ensemble }))).toBe('WrongSecret')
+      }
+      expect(await code(claim().then(released))).toBe(ensemble)
+    }
+    expect(await code(claim({ secretTag: 'rde' }))).toBe(ensemble)
   })
 
-  it('can be opened with any secret, and so can its fork, after two tabs opened it with a mistyped one', async () => {
+  it('belongs to the first secret while older tabs without one still run it', async () => {
     const { claim } = browser()
-    const plain = await claim()
-    const { ensemble, entries } = plain.recovered
-    await plain.release()
-    const mistyped = [await claim({ secretTag: 'rde' }), await claim({ secretTag: 'rde' })]
-    for (const tab of mistyped) await tab.release()
-    expect(await code(claim({ secretTag: 'red' }).then(released))).toBe(ensemble)
+    const older = [await claim(), await claim(), await claim()]
+    await claim({ secretTag: 'red' })
+    for (const secretTag of ['blue', null]) expect(await code(claim({ secretTag }))).toBe('WrongSecret')
+    for (const tab of older) await tab.release()
+    for (const secretTag of ['blue', null]) expect(await code(claim({ secretTag }))).toBe('WrongSecret')
+  })
+
+  it('keeps the first secret when the log that was opened with it is deleted', async () => {
+    const { claim } = browser()
+    const first = await claim()
+    const second = await claim()
+    const append = { kind: 'append', entries: first.recovered.entries } as const
+    await second.log.write([append], { relaxed: false, committed: makeZxid(0, 0) })
+    for (const tab of [first, second]) await tab.release()
+    await (await claim({ secretTag: 'red' })).discard()
+    expect(await code(claim({ secretTag: 'blue' }))).toBe('WrongSecret')
+  })
+
+  it('gives the first secret to its fork, and a new secret only to the fork', async () => {
+    const { claim } = browser()
+    const { ensemble, entries } = (await claim().then(released)).recovered
     const fork = () => ({
       epoch: 1,
       from: makeZxid(0, 2),
@@ -63,8 +86,12 @@ describe('an ensemble that is opened with a secret', () => {
       config: entries[0] as Entry,
       snapshot: [utf8('tree')],
     })
-    const begun = await claim({ secretTag: 'rde', create: 'never', ensemble, fork }).then(released)
-    expect(await code(claim({ secretTag: 'red' }))).toBe(begun.recovered.ensemble)
+    const move = { parent: ensemble, ignoresRunning: false }
+    const moved = await claim({ secretTag: 'new', create: 'never', ensemble: 'c'.repeat(32) as EnsembleId, fork, move })
+    await moved.discard()
+    const begun = await claim({ secretTag: 'red', create: 'never', ensemble, fork }).then(released)
+    for (const one of [ensemble, begun.recovered.ensemble])
+      expect(await code(claim({ secretTag: 'blue', create: 'never', ensemble: one }))).toBe('WrongSecret')
   })
 
   it('keeps its secret when a page without one joins or forks it, whichever log is read', async () => {
