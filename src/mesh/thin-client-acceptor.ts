@@ -31,6 +31,8 @@ export interface AcceptorParts
 /** A thin client that is connected or connecting. */
 interface ClientState {
   readonly attempt: number
+  /** The key that has signed the client's first step. Undefined if the signals are not signed. */
+  readonly pageKey: string | undefined
   readonly since: number
   connection: Connection | null
   /** The client's negotiation steps that arrived before the connection was created. */
@@ -91,19 +93,19 @@ export class ThinClientAcceptor {
 
   #receive(signal: Signal): void {
     const { ensemble, self, incarnation, signaling } = this.#parts
-    const client = signal.from
+    const { from: client, pageKey } = signal
     if (!this.#open || client === self) return
     // A client broadcasts `seek`, and sends an offer to one of the members that answer `here`.
     if (signal.kind === 'seek') {
       this.#parts.onSeek?.(client)
       if (this.#role === null) return
-      if (this.#isFull) return this.#full(client)
+      if (this.#isFull) return this.#full(client, pageKey)
       signaling.send(
-        { kind: 'here', ensemble, from: self, incarnation, version: VERSION, to: client, stands: this.#role },
+        { kind: 'here', ensemble, from: self, incarnation, version: VERSION, to: client, pageKey, stands: this.#role },
         client,
       )
     } else if (signal.kind === 'signal' && signal.to === self && signal.ensemble === ensemble)
-      this.#step(client, signal.attempt, signal.data)
+      this.#step(client, pageKey, signal.attempt, signal.data)
   }
 
   get #isFull(): boolean {
@@ -114,19 +116,21 @@ export class ThinClientAcceptor {
    * Tells the client that this member accepts no more clients. Without an answer, the client would
    * assume that the member is gone, and keep asking.
    */
-  #full(client: ReplicaId): void {
+  #full(client: ReplicaId, pageKey: string | undefined): void {
     const { ensemble, self, incarnation, signaling } = this.#parts
-    signaling.send({ kind: 'full', ensemble, from: self, incarnation, version: VERSION, to: client }, client)
+    signaling.send({ kind: 'full', ensemble, from: self, incarnation, version: VERSION, to: client, pageKey }, client)
   }
 
   /**
    * Handles a client's negotiation step. An attempt begins with an offer, or with the relay's
    * description if the client's WebRTC makes none. It replaces that client's earlier connection.
    */
-  #step(client: ReplicaId, attempt: number, step: Negotiation): void {
+  #step(client: ReplicaId, pageKey: string | undefined, attempt: number, step: Negotiation): void {
     // Without a signaling server, this member cannot accept a relayed connection.
     if (step.type === 'socket' && this.#parts.withRelay === undefined) return
     const known = this.#clients.get(client)
+    // Another client that uses this id must not add a route to the connection, or end it.
+    if (known !== undefined && known.pageKey !== pageKey) return
     if (known?.attempt === attempt) {
       if (known.connection !== null) known.connection.signal(step)
       else if (known.steps.length < STEPS_MAX) known.steps.push(step)
@@ -136,9 +140,10 @@ export class ThinClientAcceptor {
     if (!isFirst || attempt < (known?.attempt ?? 0)) return
     if (known !== undefined) this.#end(client, known)
     if (this.#role === null) return
-    if (this.#isFull) return this.#full(client)
+    if (this.#isFull) return this.#full(client, pageKey)
     const state: ClientState = {
       attempt,
+      pageKey,
       since: this.#parts.now(),
       connection: null,
       steps: [step],
@@ -153,7 +158,8 @@ export class ThinClientAcceptor {
     if (this.#clients.get(client) !== state) return
     const { ensemble, self, incarnation, signaling, openConnection, withRelay } = this.#parts
     const open = withRelay?.(openConnection) ?? openConnection
-    const head = { kind: 'signal', ensemble, from: self, incarnation, to: client, attempt: state.attempt } as const
+    const { attempt, pageKey } = state
+    const head = { kind: 'signal', ensemble, from: self, incarnation, to: client, attempt, pageKey } as const
     const connection = open(false, servers, {
       onchannels: ({ control, bulk, talk }) => {
         const pipe = channelPipe(control)

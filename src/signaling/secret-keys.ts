@@ -23,6 +23,11 @@ export interface SecretKeys {
    * it.
    */
   readonly client: Uint8Array<ArrayBuffer>
+  /**
+   * The 48 bytes from which members derive the key pair that identifies them to thin clients (see
+   * member-key.ts).
+   */
+  readonly memberSeed: Uint8Array<ArrayBuffer>
   /** A public fingerprint of the secret, by which members detect that their secrets differ. */
   readonly tag: string
 }
@@ -52,15 +57,16 @@ export async function deriveSecretKeys(
     new Uint8Array(await subtle.deriveBits(terms(label), key, length * 8))
   const sealing = (label: string) =>
     subtle.deriveKey(terms(label), key, { name: 'AES-GCM', length: 256 }, false, ['encrypt', 'decrypt'])
-  const [topic, link, client, tag, signals, log] = await Promise.all([
+  const [topic, link, client, memberSeed, tag, signals, log] = await Promise.all([
     bytes('topic', 16),
     bytes('link', 32),
     bytes('client', 32),
+    bytes('member', 48),
     bytes('tag', 16),
     sealing('signals'),
     sealing('log'),
   ])
-  return { root, topic: toHex(topic), signals, log, link, client, tag: toHex(tag) }
+  return { root, topic: toHex(topic), signals, log, link, client, memberSeed, tag: toHex(tag) }
 }
 
 /**

@@ -5,6 +5,7 @@ import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import type { SignalingSetup } from '../../member/signaling-setup.ts'
+import { clientKeysOf } from '../../signaling/member-key.ts'
 import { urlOf } from '../../tab/page/url.ts'
 import { DEVICE_LENGTH_MAX } from '../options.ts'
 
@@ -27,6 +28,8 @@ export interface Invitation {
    * the ensemble has no secret.
    */
   readonly secret: Uint8Array | null
+  /** Only for a client with a key: the public key by which it recognizes members. */
+  readonly memberKey?: Uint8Array | undefined
   /**
    * The addresses of signaling servers. Without any, the invitation works only in the same browser.
    */
@@ -51,6 +54,7 @@ export interface Invitation {
 const PREFIX = 'tk1-'
 const PARAMETER = 'tabkeeper'
 const LENGTH_MAX = 16_384
+const MEMBER_KEY_BYTES = 65
 const CLOSING_BRACE = 0x7d
 
 /** Builds the invitation for a member or a client from a member's signaling setup. */
@@ -59,17 +63,25 @@ export function invitationOf(
   id: EnsembleId,
   role: 'member' | 'client',
 ): Invitation {
-  // Both keys are derived from the ensemble's secret. A member gets the root key. A client gets a
-  // weaker key, with which it cannot become a member.
-  const secret = (role === 'client' ? key?.client : key?.root) ?? null
-  return { ensemble: name, id, role, secret, signaling: urls }
+  const invitation = { ensemble: name, id, role, secret: key?.root ?? null, signaling: urls }
+  if (role === 'member' || key === null) return invitation
+  // A client gets keys with which it can neither become a member nor pose as one.
+  const { shared, member } = clientKeysOf(key)
+  return { ...invitation, secret: shared, memberKey: member }
 }
 
 /** Encodes an invitation, using only characters that need no escaping in a URL. */
 export function writeInvitation(invitation: Invitation): string {
-  const { ensemble, id, role, secret, signaling, device, server, route, until, isAppNamed } = invitation
+  const { ensemble, id, role, secret, memberKey, signaling, device, server, route, until, isAppNamed } = invitation
   const to = server === undefined ? (signaling.length === 0 ? { d: device } : {}) : { w: server }
-  const more = { ...(role === 'member' ? {} : { r: role }), ...to, o: route, x: until, a: isAppNamed }
+  const more = {
+    ...(role === 'member' ? {} : { r: role }),
+    ...to,
+    o: route,
+    x: until,
+    a: isAppNamed,
+    k: memberKey && toBase64(memberKey),
+  }
   const plain = { n: ensemble, i: id, ...more, s: secret === null ? null : toBase64(secret), u: signaling }
   return PREFIX + toBase64Url(utf8(JSON.stringify(plain)))
 }
@@ -159,15 +171,18 @@ function parse(bytes: Uint8Array): Invitation | null {
     return null
   }
   if (typeof value !== 'object' || value === null) return null
-  const { n, i, r, s, u, d, w, o, x, a } = value as { readonly [field: string]: unknown }
+  const { n, i, r, s, u, d, w, o, x, a, k } = value as { readonly [field: string]: unknown }
   if (typeof n !== 'string' || !isEnsembleId(i) || !(s === null || typeof s === 'string')) return null
   if (!Array.isArray(u) || !u.every((one): one is string => typeof one === 'string')) return null
   if ((r !== undefined && r !== 'client' && r !== 'worker') || (w !== undefined && typeof w !== 'string')) return null
   const secret = s === null ? null : fromBase64(s)
   if (s !== null && secret === null) return null
+  const memberKey = typeof k === 'string' ? fromBase64(k) : undefined
+  if (memberKey === null || (memberKey !== undefined && memberKey.length !== MEMBER_KEY_BYTES)) return null
   const device = typeof d === 'string' ? { device: d.slice(0, DEVICE_LENGTH_MAX) } : {}
   const server = w === undefined ? {} : { server: w }
   const guest = { ...(typeof o === 'string' && { route: o }), ...(typeof x === 'number' && { until: x }) }
   const origin = a === true ? ({ isAppNamed: true } as const) : {}
-  return { ensemble: n, id: i, role: r ?? 'member', secret, signaling: u, ...device, ...server, ...guest, ...origin }
+  const keys = { secret, ...(memberKey && { memberKey }) }
+  return { ensemble: n, id: i, role: r ?? 'member', ...keys, signaling: u, ...device, ...server, ...guest, ...origin }
 }

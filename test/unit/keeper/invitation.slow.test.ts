@@ -93,8 +93,9 @@ it('a page joins with the settings of the invitation, but prefers its own signal
     signaling: own,
     device: 'a phone',
   })
-  const client = await joining(writeInvitation({ ...about, role: 'client' }), {})
-  expect(client).toMatchObject({ role: 'client', clientKey: secret, join: about.id })
+  const memberKey = new Uint8Array(65).fill(4)
+  const client = await joining(writeInvitation({ ...about, role: 'client', memberKey }), {})
+  expect(client).toMatchObject({ role: 'client', clientKey: { shared: secret, member: memberKey }, join: about.id })
 })
 
 it('an invitation without signaling names the device that made it, and others do not', async () => {
