@@ -1,7 +1,8 @@
 import { DEFAULT_LIMITS, type Limits, MiB } from '../server/limits.ts'
 import { amountReader, COUNT } from '../server/settings/readers.ts'
 import { COMMON_READERS, type CommonSettings, type Readers, readSettings } from '../server/settings/settings.ts'
-import { fromVariables, refuseSetting, type Warn, warnOfUnknownVariables } from '../server/settings/sources.ts'
+import { fromVariables, refuseSetting, type Warn } from '../server/settings/sources.ts'
+import { checkVariables } from '../server/settings/variables.ts'
 import type { WorkerEnvironment } from './platform.ts'
 
 /** The limits apply per ensemble name, because each name has its own Durable Object. */
@@ -32,6 +33,7 @@ const READERS: Readers<Settings> = {
 export function settingsOf(env: WorkerEnvironment, warn: Warn): Settings {
   if (typeof env.ENSEMBLES?.idFromName !== 'function')
     throw refuseSetting({ name: 'ENSEMBLES' }, 'must be a Durable Object binding of the class Ensemble')
-  warnOfUnknownVariables(env, Object.keys(READERS), warn)
-  return { ...DEFAULTS, ...readSettings(READERS, fromVariables(env), warn) }
+  const source = fromVariables(env)
+  checkVariables(env, Object.keys(READERS), source, warn)
+  return { ...DEFAULTS, ...readSettings(READERS, source, warn) }
 }

@@ -1,5 +1,6 @@
 import { equalBytes, utf8 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
+import { probablyMeant } from '../base/probably-meant.ts'
 import { routeOf } from '../member/signaling-setup.ts'
 import { type Authorization, acceptedTokens, decideAccess, routeIn } from '../server/access.ts'
 import { callIce, type IceResult, isLoopback, NO_ICE, warnOfExposedTurn } from '../server/ice.ts'
@@ -47,7 +48,7 @@ export interface SignalWorker<Env = WorkerEnvironment> {
    * Handles a WebSocket upgrade, or a health check at a path that ends with `/health`.
    *
    * @throws `KeeperError` with the code `BadArguments` if the binding `ENSEMBLES` is missing or a
-   * variable is invalid.
+   * variable is invalid or misspelt.
    */
   fetch(request: Request, env: Env): Promise<Response>
 }
@@ -68,9 +69,12 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
   options: SignalWorkerOptions<Env> = {},
 ): SignalWorker<Env> {
   const { authorize = () => true, ice, ...others } = options
-  const [unknown] = Object.keys(others)
-  if (unknown !== undefined)
-    throw refuseSetting({ name: unknown }, 'is no option: set a variable, such as TABKEEPER_ORIGIN')
+  for (const [name, value] of Object.entries(others)) {
+    if (value === undefined) continue
+    const meant = probablyMeant(name, { authorize: 'auth verifyClient', ice: 'iceServers turn' })
+    const hint = meant === null ? 'set a variable, such as TABKEEPER_ORIGIN' : `did you mean ${meant}?`
+    throw refuseSetting({ name }, `is no option: ${hint}`)
+  }
   for (const [name, value] of Object.entries({ authorize, ice }))
     if (value !== undefined && typeof value !== 'function') throw refuseSetting({ name }, 'must be a function')
   // Warnings and rate limits are per instance of the Worker, and not global.
@@ -84,7 +88,7 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
   const known = new WeakMap<Env, Settings>()
   const read = (env: Env): Settings => {
     const settings = settingsOf(env, warnOnce)
-    checkTurn({ ...settings, ice: ice ?? settings.ice, authorize: options.authorize }, fromVariables(env))
+    checkTurn({ ...settings, hasIceFunction: ice !== undefined, authorize: options.authorize }, fromVariables(env))
     known.set(env, settings)
     return settings
   }
@@ -118,11 +122,7 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
       const access = await decideAccess(() => authorize(request, route, env), route, failed)
       if (access === null) return dismiss(request, 401, UNAUTHORIZED)
       const servers = ice && (await callIce(() => ice(request, route, env), refusals))
-      warnOfExposedTurn(
-        [...(settings.ice ?? []), ...(servers ?? [])],
-        { ...settings, authorize: options.authorize },
-        warnOnce,
-      )
+      warnOfExposedTurn(servers ?? [], { ...settings, authorize: options.authorize }, warnOnce)
       const attachment = encodeURIComponent(JSON.stringify({ address, access, ice: servers } satisfies Attachment))
       const passed = { upgrade: 'websocket', [ATTACHMENT_HEADER]: attachment, ...(origin !== null && { origin }) }
       return callObject(env, route, { headers: passed })

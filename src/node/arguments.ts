@@ -2,6 +2,10 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 import { KeeperError } from '../base/errors.ts'
 import { probablyMeant } from '../base/probably-meant.ts'
+import { flagOf } from '../server/limits.ts'
+import { type Reader, readText } from '../server/settings/readers.ts'
+import { fromVariables, type Given, type Source, type Warn } from '../server/settings/sources.ts'
+import { checkVariables } from '../server/settings/variables.ts'
 import { addressInHeader } from './net/address.ts'
 
 export type Flags = NonNullable<ParseArgsConfig['options']>
@@ -34,25 +38,45 @@ export function parse<const O extends Flags>(args: readonly string[], options: O
 /** Hides the invitations in a message, which a user may have put in place of any argument. */
 export const withoutLinks = (message: string): string => message.replace(/tk1-[\w-]+/g, '***')
 
-export function needed(value: string | undefined, argument: string): string {
-  if (value === undefined || value === '') throw refuse(argument, 'is missing')
-  return value
+/** Writes a warning or a notice of a command to stderr. */
+export const printWarning: Warn = (message) => void process.stderr.write(`${message}\n`)
+
+/** Looks up settings among the parsed flags. */
+export const fromFlags =
+  (values: Readonly<Record<string, unknown>>): Source =>
+  (option) => ({ name: `--${flagOf(option)}`, value: values[flagOf(option)], isText: true })
+
+/** Falls back on environment variables. A setting that is in neither has the name of its flag. */
+export const withVariables =
+  (flags: Source, env: object): Source =>
+  (option) => {
+    const flag = flags(option)
+    if (flag.value !== undefined) return flag
+    const variable = fromVariables(env)(option)
+    return variable.value === undefined ? flag : variable
+  }
+
+/**
+ * Throws BadArguments if a misspelt or garbled variable is the reason why these settings are
+ * missing. Other variables are not reported, because they may belong to another command.
+ */
+export const explainMissing = (env: object, options: readonly string[], source: Source): void =>
+  checkVariables(env, options, source, () => undefined)
+
+export function needed(given: Given): Given {
+  if (given.value === undefined || given.value === '') throw refuse(given.name, 'is missing')
+  return given
 }
 
-export function positive(text: string, argument: string, least: 0 | 1 = 1): number {
-  const value = Number(text)
-  if (text.trim() === '' || !Number.isSafeInteger(value) || value < least)
-    throw refuse(argument, least === 1 ? 'must be a whole number above 0' : 'must be a whole number, or 0')
-  return value
-}
+/** Reads a setting that may be absent. */
+export const optional = <T>(given: Given, read: Reader<T>): T | undefined =>
+  given.value === undefined ? undefined : read(given, printWarning)
 
 /** Turns `--address-header` into the option `addressOf`, for spreading into a server's options. */
-export function addressFrom(
-  header: string | undefined,
-  argument = '--address-header',
-): { readonly addressOf?: ReturnType<typeof addressInHeader> } {
+export function addressFrom(given: Given): { readonly addressOf?: ReturnType<typeof addressInHeader> } {
+  const header = optional(given, readText)
   if (header === undefined) return {}
-  if (!/^[\w-]+$/.test(header)) throw refuse(argument, 'must be the name of a header, such as x-real-ip')
+  if (!/^[\w-]+$/.test(header)) throw refuse(given.name, 'must be the name of a header, such as x-real-ip')
   return { addressOf: addressInHeader(header) }
 }
 

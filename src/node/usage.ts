@@ -1,7 +1,7 @@
 const WORK = `tabkeeper work MODULE [OPTION]...
 
   Runs tasks in child processes. MODULE calls serveTasks, as it does in a Web Worker. On SIGTERM
-  or SIGINT, running tasks return to their queues.
+  or SIGINT, running tasks return to their queues. Times may have a unit: 60s, 2min.
 
   --link LINK      a member's or a guest's link. Prefer TABKEEPER_LINK in the environment, because
                    other users of this machine can see arguments
@@ -10,7 +10,7 @@ const WORK = `tabkeeper work MODULE [OPTION]...
   --device NAME    the name under which other devices see this one; default: the host name
 
  With a member's link:
-  --queue NAME     a queue to work on; may be given several times; default: every queue
+  --queue NAME     a queue to work on, which is required; may be given several times, or with commas
   --data DIR       the directory of the log and the files; default: tabkeeper-data
   --always-on      get the second copy of each file, for devices that are never on together
   --grace SECONDS  how long running tasks may continue after a signal; default 0
@@ -35,18 +35,20 @@ const GATEWAY = `tabkeeper gateway --listen HOST:PORT --data DIR [OPTION]...
   --secret-bytes BASE64  a secret of 16 to 64 bytes instead; or TABKEEPER_SECRET_BYTES
   --create always        create the ensemble if DIR is empty. Without this option, the gateway
                          waits until a member answers
-  --ice URL              a STUN server; may be given several times; needs the package
-                         node-datachannel
+  --ice URL              stun:HOST, or turn:USER:PASSWORD@HOST; may be given several times; needs
+                         the package node-datachannel
   --voters N             how many replicas vote while this one leads: 1, 3 (default) or 5
 `
 
 const PROXY = `tabkeeper proxy --listen HOST:PORT --zookeeper HOST:PORT,... [OPTION]...
 
   Connects pages with a ZooKeeper ensemble: WebSocket on one side, ZooKeeper's port on the other.
+  It needs --origin or --token. Sizes may have a unit: 2MiB.
 
   --listen HOST:PORT             where pages connect
   --zookeeper HOST:PORT,...      the ZooKeeper servers
-  --origin ORIGIN                whose pages may connect; may be given several times; default: all
+  --origin ORIGIN                whose pages may connect; may be given several times, or with
+                                 commas; '*' admits the pages of every site
   --token TOKEN                  pages must know it
   --connections-per-address N    the most connections from one address; default 1000
   --address-header NAME          the header in which a proxy before this one writes the visitor's
@@ -87,7 +89,7 @@ const SIGNAL = `tabkeeper signal --listen HOST:PORT [OPTION]...
   --ice URL                      another server for the pages: stun:HOST, turn:HOST, or
                                  turn:USER:PASSWORD@HOST; may be given several times
   --turn-secret SECRET           coturn's static-auth-secret: pages get credentials for 24 hours
-  --turn-public                  allows that without --token, so that anyone can use the relay
+  --turn-public                  allows TURN without --token, so that anyone can use the relay
   --turn-credentials-per-minute N
                                  for one address; default 60
 
@@ -131,8 +133,8 @@ ${DATA}`
 const INIT = `tabkeeper init STORE
 
   Prepares a folder or a database for a signaling server, once. The server refuses a store that was
-  not initialized, because its disk may be missing. In a folder that has other entries, the store
-  goes into the subfolder tabkeeper-kept.
+  not initialized, because its disk may be missing. In a folder that has other entries, or that
+  other users can read, the store goes into the subfolder tabkeeper-kept.
 
 ${STORE}`
 

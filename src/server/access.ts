@@ -41,7 +41,7 @@ export function routeIn(url: URL): string | null {
  * quotes and blanks, and as it arrives if it is pasted into a URL unescaped, where `+` is a blank.
  */
 export function acceptedTokens(typed: string): readonly string[] {
-  const meant = unquoted(typed) || typed
+  const meant = unquoted(typed)
   const pasted = (token: string): string => new URLSearchParams(`t=${token.replaceAll('&', '%26')}`).get('t') ?? token
   return [...new Set([typed, meant, pasted(typed), pasted(meant)])]
 }

@@ -1,7 +1,7 @@
 // The STUN and TURN servers that a signaling server announces to its pages.
 
 import { toBase64, utf8 } from '../base/bytes.ts'
-import { needsCredentials, parseIceServers } from '../base/ice-servers.ts'
+import { needsCredentials, type ParsedIceServer, parseIceServers } from '../base/ice-servers.ts'
 import { RatesByAddress } from './rate-limit.ts'
 import type { Refusals } from './refusals.ts'
 import { readList } from './settings/readers.ts'
@@ -53,7 +53,7 @@ export const isLoopback = (host: string): boolean => /^(localhost|127\.[\d.]+|\[
 const EXPECTED = 'must be URLs such as stun:stun.example.org:3478 or turn:turn.example.org'
 
 /** Reads the setting `ice`: a list of URLs and servers, or a provider's response, also as JSON. */
-export function readIceSetting(given: Given): readonly IceServer[] {
+export function readIceSetting(given: Given): readonly ParsedIceServer[] {
   const isResponse = typeof given.value === 'object' && !Array.isArray(given.value)
   const value = isResponse ? given.value : (jsonIn(given) ?? readList(given))
   const { servers, unusable, isMalformed } = parseIceServers(value)
@@ -78,13 +78,17 @@ export interface TurnAccess {
 }
 
 /** True if every visitor is admitted, and the operator has not accepted that for TURN. */
-export const isTurnExposed = ({ token = '', authorize, turnPublic }: TurnAccess): boolean =>
-  unquoted(token) === '' && authorize === undefined && !turnPublic
+export const isTurnExposed = ({ token, authorize, turnPublic }: TurnAccess): boolean =>
+  token === undefined && authorize === undefined && !turnPublic
 
+export const hasCredentials = (servers: readonly IceServer[]): boolean =>
+  servers.some(({ credential }) => credential !== undefined)
+
+/** Warns of the credentials that a function has returned. Unlike fixed ones, they may expire. */
 export function warnOfExposedTurn(servers: readonly IceServer[], access: TurnAccess, warn: Warn): void {
-  if (isTurnExposed(access) && servers.some(({ credential }) => credential !== undefined))
+  if (isTurnExposed(access) && hasCredentials(servers))
     warn(
-      'Every visitor gets the TURN credentials in ice (--ice, TABKEEPER_ICE), and can use them at your expense. Set a token or authorize, or accept that with turnPublic (--turn-public, TABKEEPER_TURN_PUBLIC).',
+      'Every visitor gets the TURN credentials of the function ice, and can use them at your expense. Set a token or authorize, or accept that with turnPublic (--turn-public, TABKEEPER_TURN_PUBLIC).',
     )
 }
 

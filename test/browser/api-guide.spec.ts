@@ -14,6 +14,14 @@ const CORS = {
   'access-control-expose-headers': 'retry-after',
 }
 
+/** Replies that would break a table or run in a spreadsheet, each with its cell in the saved file. */
+const AWKWARD: Readonly<Record<string, readonly [reply: string, cell: string]>> = {
+  'row 10': ['a\tb\r\n"Grüße"', '"a\tb\r\n""Grüße"""'],
+  'row 11': ['=SUM(A1:A9)', `"'=SUM(A1:A9)"`],
+  'row 12': ['- a list', `"'- a list"`],
+  'row 13': ['007', `"'007"`],
+}
+
 /**
  * Starts an API that bans its client at the fifth request, refuses row 2, and fails once for row 3.
  */
@@ -32,7 +40,9 @@ async function serveApi() {
     const at = performance.now()
     const status = statusFor(row, at)
     requests.push({ row, key: request.headers['idempotency-key'], at, status })
-    return response.writeHead(status, { ...CORS, 'retry-after': String(BAN_SECONDS) }).end(row.toUpperCase())
+    return response
+      .writeHead(status, { ...CORS, 'retry-after': String(BAN_SECONDS) })
+      .end(AWKWARD[row]?.[0] ?? row.toUpperCase())
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return {
@@ -43,18 +53,16 @@ async function serveApi() {
   }
 }
 
-async function saved(page: Page): Promise<string[]> {
+async function saved(page: Page): Promise<string> {
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('Save').click()])
   return readFileSync(await download.path(), 'utf8')
-    .trimEnd()
-    .split('\n')
 }
 
-const linesOf = (rows: readonly string[]): string[] =>
+const fileOf = (rows: readonly string[]): string =>
   rows
     .map((row) => Number(row.slice(4)))
     .sort((a, b) => a - b)
-    .map((n) => `${n}\tROW ${n}`)
+    .reduce((file, n) => `${file}${n}\t${AWKWARD[`row ${n}`]?.[1] ?? `"ROW ${n}"`}\n`, '\ufeff')
 
 test('the program of the API guide obeys its rate and a 429, stops, saves, and pays for each row once', async ({
   tabs,
@@ -78,7 +86,7 @@ test('the program of the API guide obeys its rate and a 429, stops, saves, and p
   await expect.poll(reason).toBe('paused: resume() continues the job')
   const paid = api.rowsWith(200)
   const sent = api.requests.length
-  expect(await saved(page)).toEqual(linesOf(paid))
+  expect(await saved(page)).toEqual(fileOf(paid))
 
   await page.reload()
   await page.waitForFunction(() => window.tabkeeper !== undefined)
@@ -91,7 +99,7 @@ test('the program of the API guide obeys its rate and a 429, stops, saves, and p
 
   const rows = Array.from({ length: 60 }, (_, n) => `row ${n}`).filter((row) => row !== 'row 2')
   expect(await page.evaluate(() => window.printed)).toEqual(['2 the API refused the row: 400'])
-  expect(await saved(page)).toEqual(linesOf(rows))
+  expect(await saved(page)).toEqual(fileOf(rows))
   expect(api.rowsWith(200).toSorted()).toEqual(rows.toSorted())
   expect(new Set(api.requests.map(({ row, key }) => `${row} ${key}`)).size).toBe(60)
   // Each of the four slots may send a row before it learns of the ban, and another may be assigned.

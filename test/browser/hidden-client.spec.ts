@@ -30,7 +30,7 @@ const longestPause = ({ page }: Puppet): Promise<number> =>
 async function hideAndFailOver(origin: string, pauseMs: number): Promise<void> {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-hidden-'))
   const gateway = await Gateway.start({ listen: HERE, data })
-  const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] })
+  const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address], origins: ['*'] })
   const puppets = new Puppets(
     origin,
     ['--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/1'],

@@ -152,7 +152,7 @@ for (const [how, leave] of Object.entries(LEFT)) {
   }, async ({ tabs }) => {
     const data = mkdtempSync(join(tmpdir(), 'tabkeeper-left-'))
     const gateway = await Gateway.start({ listen: HERE, data })
-    const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] })
+    const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address], origins: ['*'] })
     const [member, guest, remote, other] = (await tabs(4)) as [Page, Page, Page, Page]
     const server = `ws://${HOST}:${proxy.address.port}/`
     await open(member, 'left')

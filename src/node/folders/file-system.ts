@@ -62,10 +62,14 @@ export async function createFolder(path: string): Promise<void> {
   for (let made = whole; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made))
 }
 
-/** Warns once if other users may list or enter the folder. Windows has no such modes. */
-export async function warnIfReadable(folder: string): Promise<void> {
+/** True if the folder exists, and other users may list or enter it. Windows has no such modes. */
+export async function isShared(folder: string): Promise<boolean> {
   const found = await stat(folder).catch(swallow(null))
-  if (found === null || process.platform === 'win32' || (found.mode & 0o055) === 0) return
+  return found?.isDirectory() === true && process.platform !== 'win32' && (found.mode & 0o055) !== 0
+}
+
+export async function warnIfReadable(folder: string): Promise<void> {
+  if (!(await isShared(folder))) return
   warnOnce(`other users of this machine can read the folder ${resolve(folder)}: restrict it with chmod 700`)
 }
 

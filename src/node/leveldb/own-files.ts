@@ -25,6 +25,9 @@ export const FOUNDED: StoreKind = database('tabkeeper-founded')
 /** The encrypted logs that a signaling server stores. */
 export const LOGS: StoreKind = database('tabkeeper-logs')
 
+/** The subfolder of the option `keep`, which has a database of each of the last two kinds. */
+export const KEPT_SUBFOLDER = 'tabkeeper-kept'
+
 /** Accepts our databases of every kind. Their users refuse a wrong kind, with a precise error. */
 async function holdsOwnDatabase(folder: string, names: readonly string[]): Promise<boolean> {
   const isMarked = names.includes(MARKER)

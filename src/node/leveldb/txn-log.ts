@@ -61,7 +61,10 @@ export async function openLevelLog(
       const { ensemble, replica, entries } = await options.newIdentity()
       await createLog(store, { ensemble, replica }, entries, options.secretTag)
     } else if (options.secretTag !== undefined && !(await knowsSecret(store, options.secretTag)))
-      throw new KeeperError('WrongSecret', `The log in ${directory} is of an ensemble with another secret.`)
+      throw new KeeperError(
+        'WrongSecret',
+        `The log in ${directory} is of an ensemble with another secret: use that secret, or another folder.`,
+      )
     const { log, recovered } = await claimReadableLog(store)
     return { recovered, path: store.directory, log: { ...log, close: () => log.close().finally(() => store.close()) } }
   } catch (error) {

@@ -5,7 +5,6 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
-import { refuse } from '../../client/arguments.ts'
 import { acceptedTokens } from '../../server/access.ts'
 
 export type HttpRefusal =
@@ -70,17 +69,14 @@ const TOKEN_PROTOCOL = 'token.'
 
 /**
  * Returns a function that checks a request's origin and token, and returns the HTTP status with
- * which to refuse it, or null to admit it. Throws BadArguments if `terms` is invalid.
+ * which to refuse it, or null to admit it. The terms must come from `readOrigins` and
+ * `readToken`.
  */
 export function admission(terms: {
   readonly origins?: readonly string[]
   readonly token?: string
 }): (request: IncomingMessage) => HttpRefusal | null {
-  if (terms.origins !== undefined && !isTexts(terms.origins))
-    throw refuse('origins', 'must be a list of origins, as https://example.org')
-  if (terms.token !== undefined && typeof terms.token !== 'string') throw refuse('token', 'must be a string')
-  const origins =
-    terms.origins === undefined ? null : new Set(terms.origins.map((one) => one.replace(/(?<!\/)\/$/, '')))
+  const origins = terms.origins === undefined ? null : new Set(terms.origins)
   const wanted = terms.token === undefined ? null : acceptedTokens(terms.token).map(digest)
   return ({ headers, url }) => {
     // The origin check only restricts web pages: a browser always sends the origin, and scripts
@@ -95,8 +91,6 @@ export function admission(terms: {
       : '401 Unauthorized'
   }
 }
-
-const isTexts = (given: unknown): boolean => Array.isArray(given) && given.every((one) => typeof one === 'string')
 
 /**
  * Returns the tokens in a request's query string and WebSocket subprotocols, or null if its URL is

@@ -1,11 +1,12 @@
 import { createInterface, type Interface } from 'node:readline'
-import type { Readable, Writable } from 'node:stream'
+import type { Writable } from 'node:stream'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { Client } from '../../client/client.ts'
 import { nodeClock } from '../gateway/node-platform.ts'
 import { type Address, dialFailure, formatAddress } from '../net/address.ts'
 import { connectTcp, type TcpPipe } from '../net/tcp-pipe.ts'
 import { COMMANDS, printHelp, runWords, type ShellContext } from './commands.ts'
+import { decodedInput, type ShellInput } from './input.ts'
 import { tokenize } from './tokenize.ts'
 
 export interface ShellOptions {
@@ -14,7 +15,7 @@ export interface ShellOptions {
   readonly timeout?: number
   /** A single command to run before exiting. If empty, the shell reads commands from `input`. */
   readonly command: readonly string[]
-  readonly input: Readable & { readonly isTTY?: boolean }
+  readonly input: ShellInput
   readonly output: Writable
   /**
    * Receives the warnings of commands. It also receives the reason for the first failed attempt to
@@ -33,7 +34,7 @@ const FIRST_SESSION_MS = 15_000
 /**
  * Runs `tabkeeper shell`, a client like zkCli for a gateway or a ZooKeeper server. Resolves with
  * the exit code: 1 if a line failed and the input is not a terminal, otherwise 0. Rejects if there
- * is no session within FIRST_SESSION_MS, or if `command` fails.
+ * is no session within FIRST_SESSION_MS, if `command` fails, or if the input is not UTF-8.
  */
 export async function runShell(options: ShellOptions): Promise<number> {
   const { server, output } = options
@@ -101,8 +102,9 @@ class Shell {
   constructor(client: Client, options: ShellOptions) {
     this.#options = options
     this.#inTerminal = options.input.isTTY === true
+    const text = decodedInput(options.input)
     this.#lines = createInterface({
-      input: options.input,
+      input: text,
       output: options.output,
       terminal: this.#inTerminal,
       prompt: this.#inTerminal ? `${formatAddress(options.server)}> ` : '',
@@ -117,6 +119,8 @@ class Shell {
     })
     this.#lines.once('close', () => {
       this.#over = true
+      // An input that still flows would keep the process alive.
+      options.input.unpipe(text).pause()
     })
     // The output pipe may close early, for example with `| head`.
     options.output.once('error', () => this.#lines.close())
@@ -132,14 +136,17 @@ class Shell {
   /** Runs until the end of the input, `quit`, or the end of the session. */
   async run(): Promise<number> {
     this.#prompt()
-    for await (const line of this.#lines) {
-      const words = this.#tokenize(line)
-      if (words.length > 0) this.#history.push(line)
-      if (words[0] === 'quit' || words[0] === 'close') break
-      if (words.length > 0) await this.#do(words)
-      this.#prompt()
+    try {
+      for await (const line of this.#lines) {
+        const words = this.#tokenize(line)
+        if (words.length > 0) this.#history.push(line)
+        if (words[0] === 'quit' || words[0] === 'close') break
+        if (words.length > 0) await this.#do(words)
+        this.#prompt()
+      }
+    } finally {
+      this.#lines.close()
     }
-    this.#lines.close()
     return this.#failed && !this.#inTerminal ? 1 : 0
   }
 

@@ -7,8 +7,6 @@ import { KeeperError } from '../../base/errors.ts'
  * with a quote is read as in sh, except that between double quotes a backslash escapes anything.
  */
 export function tokenize(line: string): string[] {
-  if (line.includes('\0'))
-    throw new KeeperError('BadArguments', 'this line has NUL bytes, as text in UTF-16 has: save the input as UTF-8')
   const words: string[] = []
   let word: string | null = null
   let isQuoted = false

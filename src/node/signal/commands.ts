@@ -6,30 +6,41 @@ import { routeOf } from '../../member/signaling-setup.ts'
 import { GRANT_TERMS, WHOLE } from '../../server/bootstrap.ts'
 import { Hub } from '../../server/hub.ts'
 import { DEFAULT_LIMITS, flagOf } from '../../server/limits.ts'
-import { readText } from '../../server/settings/readers.ts'
 import {
   fromVariables,
+  type Given,
   type Source,
   unquoted,
   variableIn,
   type Warn,
-  warnOfUnknownVariables,
 } from '../../server/settings/sources.ts'
+import { checkVariables } from '../../server/settings/variables.ts'
 import type { StoreEntry } from '../../server/store.ts'
-import { addressFrom, type Flags, interrupted, needed, parse, refuse } from '../arguments.ts'
-import { type Address, formatAddress, parseAddress } from '../net/address.ts'
+import {
+  addressFrom,
+  explainMissing,
+  type Flags,
+  fromFlags,
+  interrupted,
+  needed,
+  optional,
+  parse,
+  refuse,
+  withVariables,
+} from '../arguments.ts'
+import { checkEnvironmentFiles } from '../environment.ts'
+import { type Address, formatAddress } from '../net/address.ts'
 import { logLine } from '../net/http-server.ts'
+import { readAddress, readFolder, readPlace, readPort } from '../settings.ts'
 import { isPostgresUrl } from '../stores/node-store.ts'
 import { ServerStores } from '../stores/server-stores.ts'
 import { type Admin, type LogFilter, localAdmin } from './admin.ts'
 import { remoteAdmin } from './admin-port.ts'
 import type { SignalOptions } from './options.ts'
 import { SignalServer } from './server.ts'
-import { readPlace, readPort, readSignalSettings, SETTING_NAMES } from './settings.ts'
+import { readSignalSettings, SETTING_NAMES } from './settings.ts'
 
 const OPTIONS: readonly string[] = ['listen', 'addressHeader', ...SETTING_NAMES]
-/** The variables that all commands read, or a gateway that shares the server's environment file. */
-const OTHER_OPTIONS: readonly string[] = ['debug', 'secret', 'secretBytes']
 
 const FLAGS: Flags = {
   ...Object.fromEntries(OPTIONS.map((name) => [flagOf(name), { type: 'string' }])),
@@ -51,36 +62,28 @@ export function signalOptionsOf(
   env: object = process.env,
   warn: Warn = logLine,
 ): SignalOptions & { readonly listen: Address } {
-  const { values } = parse(args, FLAGS)
-  const source: Source = (option) => {
-    const flag = { name: `--${flagOf(option)}`, value: values[flagOf(option)], isText: true }
-    if (flag.value !== undefined) return flag
-    const variable = fromVariables(env)(option)
-    return variable.value === undefined ? flag : variable
-  }
-  warnOfUnknownVariables(env, [...OPTIONS, ...OTHER_OPTIONS], warn)
-  const header = source('addressHeader')
+  const source = withVariables(fromFlags(parse(args, FLAGS).values), env)
+  checkVariables(env, OPTIONS, source, warn)
   return {
     openTimeout: OPEN_TIMEOUT,
     firstStart: false,
     ...readSignalSettings(source, warn),
-    listen: listenAddress(source, unquoted(String(variableIn(env, 'PORT') ?? ''))),
-    ...addressFrom(header.value === undefined ? undefined : readText(header), header.name),
+    listen: listenAddress(source('listen'), unquoted(String(variableIn(env, 'PORT') ?? ''))),
+    ...addressFrom(source('addressHeader')),
   }
 }
 
-function listenAddress(source: Source, port: string): Address {
-  const listen = source('listen')
-  if (listen.value !== undefined) return parseAddress(readText(listen), listen.name)
-  return { host: '0.0.0.0', port: readPort({ name: 'PORT', value: needed(port, listen.name), isText: true }) }
+function listenAddress(listen: Given, port: string): Address {
+  if (listen.value !== undefined || port === '') return readAddress(needed(listen))
+  return { host: '0.0.0.0', port: readPort({ name: 'PORT', value: port, isText: true }) }
 }
 
-const variable = (option: string): string | undefined => fromVariables(process.env)(option).value?.toString()
+const variables: Source = fromVariables(process.env)
 
-const placeOf = (given: string | undefined, name: string): string =>
-  readPlace({ name, value: needed(given, name), isText: true }, logLine)
+const placeOf = (value: unknown, name: string): string => readPlace(needed({ name, value, isText: true }), logLine)
 
 export async function signal(args: readonly string[]): Promise<number> {
+  await checkEnvironmentFiles()
   const options = signalOptionsOf(args)
   const started = await SignalServer.start(options)
   const stopped = interrupted()
@@ -104,7 +107,9 @@ function parsePlaces<const Options extends Flags>(args: readonly string[], flags
   const { values, positionals } = parse(args, flags, true)
   const extra = positionals[more.length + 1]
   if (extra !== undefined) throw refuse(`argument ${more.length + 2}`, 'is one too many')
-  const inEnvironment = positionals.length <= more.length && variable('keep')
+  const lacksStore = positionals.length <= more.length
+  const inEnvironment = lacksStore && variables('keep').value
+  if (inEnvironment === undefined) explainMissing(process.env, ['keep'], variables)
   const given = inEnvironment ? [inEnvironment, ...positionals] : positionals
   const places = ['STORE', ...more].map((name, i) => placeOf(given[i], name))
   return { values, places: places as [string, ...string[]] }
@@ -177,8 +182,8 @@ export async function backup(args: readonly string[]): Promise<number> {
 async function withAdmin(keep: string, data: string | undefined, act: (admin: Admin) => Promise<void>): Promise<void> {
   const remote = isPostgresUrl(keep) ? null : await remoteAdmin(keep)
   if (remote !== null) return act(remote)
-  const marks = data ?? variable('data')
-  const stores = await ServerStores.open({ keep, data: marks && placeOf(marks, '--data') }, 'inspect', logLine)
+  const marks = optional(withVariables(fromFlags({ data }), process.env)('data'), readFolder)
+  const stores = await ServerStores.open({ keep, data: marks }, 'inspect', logLine)
   try {
     const terms = { limits: DEFAULT_LIMITS, founding: GRANT_TERMS, isComplete: false, keepsLogs: true }
     // A Hub is the server's logic. This one gets no connections, and only lists and deletes logs.

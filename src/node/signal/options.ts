@@ -28,7 +28,7 @@ export interface SignalOptions extends SignalLimits {
    */
   readonly origins?: readonly string[]
   /**
-   * A token that every connection must present in its URL, as `?token=…`.
+   * A token that every connection must present in its URL, as `?token=…`. It must not be empty.
    *
    * @defaultValue no token is required
    */
@@ -67,7 +67,8 @@ export interface SignalOptions extends SignalLimits {
   readonly stun?: number | Address
   /**
    * Other STUN and TURN servers for pages that have no `iceServers` of their own, such as
-   * `['stun:stun.example.org']`. A TURN server needs credentials or `turnSecret`.
+   * `['stun:stun.example.org']`. A TURN server needs credentials or `turnSecret`, and either needs
+   * `token`, `authorize` or `turnPublic`.
    *
    * A function is called with the arguments of `authorize` when a page connects, and then once an
    * hour, so its credentials must last longer. If it throws or takes over 2 s, that is logged, and
@@ -86,8 +87,8 @@ export interface SignalOptions extends SignalLimits {
    */
   readonly turnSecret?: string
   /**
-   * Allows `turnSecret` without `token` or `authorize`. Anyone can then use your TURN server. It
-   * also turns off the warning that other credentials in `ice` go to every visitor.
+   * Allows `turnSecret`, or fixed credentials in `ice`, without `token` or `authorize`. Anyone can
+   * then use your TURN server. It also turns off the warning about a function's credentials.
    *
    * @defaultValue false
    */
@@ -103,8 +104,8 @@ export interface SignalOptions extends SignalLimits {
    * A directory in which the server records which ensembles exist, so that pages can create
    * ensembles immediately after a restart. Without such records, no page may create an ensemble in
    * the first 30 s, while members report the existing ones. This option cannot be used if `keep` is
-   * a PostgreSQL URL. If the directory has other entries, new records go into its subfolder
-   * `tabkeeper-founded`.
+   * a PostgreSQL URL. If the directory has other entries, or other users can read it, new records
+   * go into its subfolder `tabkeeper-founded`.
    *
    * @defaultValue nothing is recorded, unless `keep` is set
    */
@@ -117,7 +118,7 @@ export interface SignalOptions extends SignalLimits {
    *
    * A directory can be used by only one server process, and a database by any number. The store
    * must be initialized once, with `tabkeeper init` or `firstStart`. If the directory has other
-   * entries then, the store goes into its subfolder `tabkeeper-kept`.
+   * entries then, or other users can read it, the store goes into its subfolder `tabkeeper-kept`.
    *
    * @defaultValue no logs are stored
    */
@@ -161,7 +162,7 @@ export interface SignalOptions extends SignalLimits {
   readonly founding?: Partial<GrantTerms>
 }
 
-// The known options, each with the wrong names for which a warning suggests it ("did you mean …?").
+// The known options, each with the wrong names for which an error suggests it ("did you mean …?").
 const SIGNAL: WrongNames<SignalOptions> = {
   path: 'url',
   origins: 'origin cors allowedOrigins',

@@ -9,7 +9,7 @@ import { MemoryStore } from '../../server/memory-store.ts'
 import { ALL_KEYS, firstKey, type Store, type StoreEntry, textOf } from '../../server/store.ts'
 import { namesIn, warnIfReadable } from '../folders/file-system.ts'
 import { locateStore, reserveStore, type StoreKind } from '../folders/store-folder.ts'
-import { LOGS, PLACE } from '../leveldb/own-files.ts'
+import { KEPT_SUBFOLDER, LOGS, PLACE } from '../leveldb/own-files.ts'
 import { storageFailed } from '../leveldb/store.ts'
 import { explain } from './failures.ts'
 import { FolderStore } from './folder-store.ts'
@@ -49,7 +49,7 @@ const holdsLogs = async (folder: string): Promise<boolean> => (await locateStore
 
 /** The folder of the option `keep`, which has the databases `logs` and `founded`. */
 export const KEPT: StoreKind = {
-  subfolder: 'tabkeeper-kept',
+  subfolder: KEPT_SUBFOLDER,
   marker: 'tabkeeper-kept.marker',
   async liesIn(folder, names) {
     // The marker alone counts only while nothing has appeared in the place of the first database.

@@ -5,8 +5,12 @@ import { type Given, refuseSetting, unquoted, type Warn } from './sources.ts'
 /** Returns the value of a setting that was given, or undefined to leave it at its default. */
 export type Reader<T> = (given: Given, warn: Warn) => T | undefined
 
+/** What U+FFFD in a value means: Node puts it in place of the bytes that it cannot decode. */
+export const NOT_UTF8 = 'has bytes that are not UTF-8: save its file as UTF-8'
+
 export function readText(given: Given): string {
   if (typeof given.value !== 'string') throw refuseSetting(given, 'must be a string')
+  if (given.value.includes('\ufffd')) throw refuseSetting(given, NOT_UTF8)
   return unquoted(given.value)
 }
 
@@ -21,7 +25,7 @@ export function readBoolean(given: Given): boolean {
 export function readList(given: Given): readonly unknown[] {
   if (!given.isText && !Array.isArray(given.value)) throw refuseSetting(given, 'must be a list')
   const split = (text: string): readonly string[] =>
-    unquoted(text)
+    readText({ ...given, value: text })
       .replace(/^\[(.*)\]$/s, '$1')
       .match(/[^\s,"']+/g) ?? []
   return [given.value].flat().flatMap<unknown>((one) => (typeof one === 'string' ? split(one) : [one]))
@@ -31,6 +35,8 @@ export interface Units {
   readonly expected: string
   /** The factor of each unit, by its name in lower case. */
   readonly factors: Readonly<Record<string, number>>
+  /** The factor of a number without a unit. Default: 1. */
+  readonly bare?: number
 }
 
 export const COUNT: Units = { expected: 'a number', factors: {} }
@@ -39,6 +45,8 @@ export const MILLISECONDS: Units = {
   expected: 'a number of milliseconds, or a time such as 30s',
   factors: { ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000, days: 86_400_000 },
 }
+/** A time that is read into milliseconds, but in which a number without a unit means seconds. */
+export const SECONDS: Units = { ...MILLISECONDS, expected: 'a number of seconds, or a time such as 2min', bare: 1000 }
 export const BYTES: Units = {
   expected: 'a number of bytes, or a size such as 10GB or 512MiB',
   // A single letter is a binary unit, as in nginx, Docker and systemd.
@@ -50,10 +58,10 @@ export const BYTES: Units = {
   ]),
 }
 
-function amountIn(text: string, { factors }: Units): number {
+function amountIn(text: string, { factors, bare = 1 }: Units): number {
   if (/^(never|unlimited|infinity)$/.test(text)) return Number.POSITIVE_INFINITY
   const [, digits, unit] = /^([\d.]+) *([a-z]+)$/.exec(text) ?? []
-  return unit === undefined ? Number(text || Number.NaN) : Math.round(Number(digits) * Number(factors[unit]))
+  return unit === undefined ? Number(text || Number.NaN) * bare : Math.round(Number(digits) * Number(factors[unit]))
 }
 
 /**
@@ -73,8 +81,8 @@ export const amountReader =
     if (amount === 0 && zero === 'warns') warn(`${name} is 0, which allows nothing. For no limit, write "unlimited".`)
     const text = typeof value === 'string' ? unquoted(value) : ''
     if (/^[1-9]\d{0,2}\.\d{3}(?![\de])/.test(text))
-      warn(`The dot in ${name} is read as a decimal point. Write thousands without it, as in 1000 or 1_000.`)
-    else if (units === MILLISECONDS && /^[1-9]\d{0,2}$/.test(text))
+      throw refuseSetting(given, 'has a dot that may separate thousands: write 1500 or 1_500, or else 1.5')
+    if (units === MILLISECONDS && /^[1-9]\d{0,2}$/.test(text))
       warn(`${name} has no unit, so it is read as ${amount} milliseconds. Write ${amount}s or ${amount}ms.`)
     return amount
   }
@@ -115,7 +123,7 @@ export function readOrigins(given: Given, warn: Warn): readonly string[] | undef
 }
 
 /** Returns the token as typed, because pages may present it that way: see `acceptedTokens`. */
-export function readToken(given: Given, warn: Warn): string {
-  if (readText(given) === '') warn(`${given.name} is empty, so it protects nothing.`)
+export function readToken(given: Given): string {
+  if (readText(given) === '') throw refuseSetting(given, 'is empty, so it would protect nothing: give it a value')
   return given.value as string
 }

@@ -1,6 +1,6 @@
 // The one parser of settings, for the command, `attachSignal` and the Worker.
 import { needsCredentials } from '../../base/ice-servers.ts'
-import { type IceServer, isTurnExposed, readIceSetting, type TurnAccess } from '../ice.ts'
+import { hasCredentials, type IceServer, isTurnExposed, readIceSetting, type TurnAccess } from '../ice.ts'
 import type { Limits } from '../limits.ts'
 import {
   amountReader,
@@ -61,22 +61,24 @@ export function readSettings<T>(readers: Readers<T>, source: Source, warn: Warn)
 }
 
 interface TurnSettings extends TurnAccess {
-  readonly ice?: unknown
+  /** The fixed servers. */
+  readonly ice?: readonly IceServer[] | undefined
+  /** True if a function returns further servers for each page. */
+  readonly hasIceFunction: boolean
   readonly turnSecret?: string
 }
 
-/** Throws BadArguments unless the settings for TURN fit together. */
-export function checkTurn({ ice = [], turnSecret, ...access }: TurnSettings, source: Source): void {
+/** Throws BadArguments unless the settings for TURN fit together, and say who may use it. */
+export function checkTurn({ ice = [], hasIceFunction, turnSecret, ...access }: TurnSettings, source: Source): void {
   const secret = source('turnSecret')
-  const isNeeded = Array.isArray(ice) && ice.some(needsCredentials)
-  if (turnSecret === undefined) {
-    if (isNeeded)
-      throw refuseSetting(source('ice'), `needs ${secret.name} for TURN, or the form turn:USER:PASSWORD@HOST`)
-  } else if (Array.isArray(ice) && !isNeeded)
+  const isNeeded = ice.some(needsCredentials)
+  if (turnSecret === undefined && isNeeded)
+    throw refuseSetting(source('ice'), `needs ${secret.name} for TURN, or the form turn:USER:PASSWORD@HOST`)
+  if (turnSecret !== undefined && !isNeeded && !hasIceFunction)
     throw refuseSetting(secret, `needs a turn: URL without a password in ${source('ice').name}`)
-  else if (isTurnExposed(access))
-    throw refuseSetting(
-      secret,
-      `would let anyone use your TURN server: set ${source('token').name} or authorize, or accept that with ${source('turnPublic').name}`,
-    )
+  if (!isTurnExposed(access)) return
+  const remedy = `set ${source('token').name} or authorize, or accept that with ${source('turnPublic').name}`
+  if (turnSecret !== undefined) throw refuseSetting(secret, `would let anyone use your TURN server: ${remedy}`)
+  if (hasCredentials(ice))
+    throw refuseSetting(source('ice'), `has TURN credentials that every visitor would get: ${remedy}`)
 }

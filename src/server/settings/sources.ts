@@ -1,6 +1,5 @@
-// Where the settings of a signaling server come from: options, or environment variables.
+// Where the settings of a server come from: options, or environment variables.
 import { KeeperError } from '../../base/errors.ts'
-import { probablyMeant } from '../../base/probably-meant.ts'
 import { variableOf } from '../limits.ts'
 
 /** One setting as the operator has given it. */
@@ -49,7 +48,7 @@ export const variableIn = (env: object, name: string): unknown =>
   Reflect.get(env, name) ?? Reflect.get(env, Object.keys(env).find((key) => nameIn(key) === name) ?? name) ?? undefined
 
 /** After a line of blanks, Node 20 also takes comments and `export` for a part of the next name. */
-const nameIn = (key: string): string => key.trim().replace(/^(.*\n)?\s*(export +)?/s, '')
+export const nameIn = (key: string): string => key.trim().replace(/^(.*\n)?\s*(export +)?/s, '')
 
 const textOf = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : String(value))
 
@@ -63,28 +62,8 @@ export const fromVariables =
     const isEmpty = typeof value === 'string' && unquoted(value) === ''
     if (isEmpty && NEVER_EMPTY.includes(option))
       throw refuseSetting({ name }, 'is empty: give it a value, or unset it to run without')
+    const [, swallowed] = /(TABKEEPER_\w+) *=/.exec(String(value)) ?? []
+    if (swallowed !== undefined)
+      throw refuseSetting({ name }, `contains ${swallowed}: close its quotes, and give each variable its own line`)
     return { name, value: isEmpty ? undefined : value, isText: true }
   }
-
-/** Wrong names that people try, and that are no mere typos. */
-const ALSO_CALLED: Readonly<Record<string, string>> = {
-  origins: 'cors allowedOrigins',
-  keep: 'store database databaseUrl',
-  keepDays: 'retention retentionDays',
-  listen: 'port host',
-  connectionsMax: 'maxConnections',
-  ice: 'iceServers stun turn',
-}
-
-/** Warns of each `TABKEEPER_*` variable that belongs to none of these options. */
-export function warnOfUnknownVariables(env: object, options: readonly string[], warn: Warn): void {
-  const known = options.map(variableOf)
-  const wrongNames = Object.fromEntries(options.map((option) => [option, ALSO_CALLED[option] ?? '']))
-  for (const name of Object.keys(env).map(nameIn)) {
-    const rest = /^TABKEEPER_(\w*)/i.exec(name)?.[1]
-    if (rest === undefined || known.includes(name)) continue
-    const meant = probablyMeant(rest, wrongNames)
-    const hint = meant === null ? '.' : `: did you mean ${variableOf(meant)}?`
-    warn(`The variable ${JSON.stringify(name)} is unknown and has no effect${hint}`)
-  }
-}

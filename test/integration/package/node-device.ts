@@ -102,7 +102,9 @@ export async function checkNodeDevice(tarball: string, folder: string): Promise<
     for (const name of ['page.js', 'invite.js'])
       write(name, readFileSync(join(folder, name), 'utf8').replace('ws://127.0.0.1:8787', signal))
     const invitation = await run('node', ['invite.js'], folder, { GROUP_SECRET: randomBytes(32).toString('base64') })
-    const invited = type(`TABKEEPER_LINK='${invitation.trim()}' tabkeeper work handlers.js --data invited`)
+    const invited = type(
+      `TABKEEPER_LINK='${invitation.trim()}' tabkeeper work handlers.js --queue photos --data invited`,
+    )
     await invited.prints(/joined "backend"/)
     await invited.close()
 

@@ -122,7 +122,14 @@ export async function soakWorker(folder: string): Promise<void> {
     TMPDIR: join(folder, 'tmp'),
     NODE_OPTIONS: `--expose-gc --import ${pathToFileURL(join(folder, 'probe.mjs'))}`,
   }
-  const args = [fileURLToPath(new URL('cli.js', LIB)), 'work', 'handlers.mjs', '--data', 'worker', '--slots', '1']
+  const args = [
+    fileURLToPath(new URL('cli.js', LIB)),
+    'work',
+    'handlers.mjs',
+    '--queue=q',
+    '--data=worker',
+    '--slots=1',
+  ]
   const worker = spawn(process.execPath, args, { cwd: folder, env, stdio: ['ignore', 'pipe', 'inherit'] })
   const exit = once(worker, 'exit')
   worker.stdout.resume()

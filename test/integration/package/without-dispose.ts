@@ -86,7 +86,7 @@ export async function checkWithoutDispose(folder: string): Promise<void> {
   const { Gateway, WebSocketProxy }: typeof import('../../../src/node/index.ts') = await import(node)
   const listen = { host: HOST, port: 0 }
   const gateway = await Gateway.start({ listen, data: join(folder, 'data') })
-  const proxy = await WebSocketProxy.start({ listen, zookeeper: [gateway.address] })
+  const proxy = await WebSocketProxy.start({ listen, zookeeper: [gateway.address], origins: ['*'] })
   try {
     const result = await run(`ws://${HOST}:${proxy.address.port}/`)
     if (result !== RESULT) throw new Error(`Without Symbol.dispose the application got ${result}, not ${RESULT}.`)

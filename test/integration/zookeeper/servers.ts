@@ -52,7 +52,7 @@ export async function startGateway(data: string, port: number, terms: Terms = {}
 
 export async function startProxy(zookeeper: number): Promise<Running> {
   const port = await freePort()
-  const args = ['proxy', '--listen', `${HOST}:${port}`, '--zookeeper', `${HOST}:${zookeeper}`]
+  const args = ['proxy', '--listen', `${HOST}:${port}`, '--zookeeper', `${HOST}:${zookeeper}`, '--origin', '*']
   return running(spawn(process.execPath, [CLI, ...args], { stdio: ['ignore', 'ignore', 'inherit'] }), port)
 }
 

@@ -17,12 +17,12 @@ const portOf = (relay: Relay): number => Number(new URL(relay.url).port)
 const gateway = async (): Promise<number> =>
   closedLater(await Gateway.start({ listen: HERE, data: folder() })).address.port
 const proxyTo = async (...ports: number[]): Promise<number> =>
-  closedLater(await WebSocketProxy.start({ listen: HERE, zookeeper: ports.map((port) => ({ ...HERE, port })) })).address
-    .port
+  closedLater(
+    await WebSocketProxy.start({ listen: HERE, origins: [], zookeeper: ports.map((port) => ({ ...HERE, port })) }),
+  ).address.port
 
-let opened = 0
 async function visit(server: string): Promise<Keeper> {
-  return closedLater(await Keeper.open({ ensemble: `app-${opened++}`, server, host: await nodeHost() }))
+  return closedLater(await Keeper.open({ ensemble: 'app', server, host: await nodeHost() }))
 }
 
 async function runJob(keeper: Keeper, inputs = ['a', 'b']): Promise<void> {
@@ -99,14 +99,14 @@ test('the proxy reports a silent server, and notices by itself that it is back',
   const port = await gateway()
   const line = closedLater(await Relay.to(port))
   const proxy = at(await proxyTo(port, portOf(line)))
-  const silent = async () => ((await (await fetch(`http://${proxy}/health`)).json()) as { silent: string[] }).silent
+  const silent = async () => ((await (await fetch(`http://${proxy}/health`)).json()) as { silent: number }).silent
   while (line.bytes.down === 0) await visit(`ws://${proxy}`)
   line.mode = 'hold'
-  await expect.poll(silent).toEqual([at(portOf(line))])
+  await expect.poll(silent).toBe(1)
   // The present connections stay dead, so only a probe can get an answer.
   line.forget()
   line.mode = 'pass'
-  await expect.poll(silent).not.toContain(at(portOf(line)))
+  await expect.poll(silent).toBe(0)
   line.reset()
 })
 

@@ -27,6 +27,8 @@ const start = async (more: Partial<ProxyOptions> = {}): Promise<void> => {
   proxy = await WebSocketProxy.start({
     listen: { host: HOST, port: 0 },
     zookeeper: [{ host: HOST, port }],
+    origins: ['*'],
+    notice: () => undefined,
     ...more,
   })
 }
@@ -198,7 +200,7 @@ describe('the end of a connection', () => {
     const code = await new Promise((resolve) => socket.on('close', resolve))
     expect(code).toBe(1013)
     const health = await (await fetch(url('health').replace('ws', 'http'))).json()
-    expect(health).toEqual({ status: 'ok', connections: 0, failures: 1, silent: [`${HOST}:1`] })
+    expect(health).toEqual({ status: 'ok', connections: 0, failures: 1, silent: 1 })
   })
 })
 
@@ -207,7 +209,11 @@ test.each(['stalls', 'hangs up'])('a server that %s instead of answering is trie
   const answering = createServer((socket) => void socket.on('error', () => undefined).pipe(socket))
   await new Promise<void>((resolve) => answering.listen(0, HOST, resolve))
   const [silent, other] = [zookeeper, answering].map((server) => (server.address() as AddressInfo).port)
-  await start({ zookeeper: [silent, other].map((port) => ({ host: HOST, port: port as number })) })
+  const notices: string[] = []
+  await start({
+    zookeeper: [silent, other].map((port) => ({ host: HOST, port: port as number })),
+    notice: (one) => notices.push(one),
+  })
   const health = async () => (await fetch(url('health').replace('ws', 'http'))).json()
   const answers: unknown[] = []
   const ask = (id: number): void => {
@@ -215,7 +221,8 @@ test.each(['stalls', 'hangs up'])('a server that %s instead of answering is trie
     socket.on('message', (data: Buffer) => answers.push(data.at(-1)))
   }
   for (let n = 0; n < 30; n++) ask(1)
-  await expect.poll(health).toMatchObject({ silent: [`${HOST}:${silent}`] })
+  await expect.poll(() => notices, { timeout: 30_000 }).toContain(`The ZooKeeper server ${HOST}:${silent} is silent.`)
+  await expect.poll(health).toMatchObject({ silent: 1 })
   for (let n = 0; n < 20; n++) ask(2)
   await expect.poll(() => answers.filter((id) => id === 2)).toHaveLength(20)
 

@@ -183,8 +183,29 @@ test.each([
   expect(tokenize(line)).toEqual(words)
 })
 
-test('names UTF-16 as the cause of an unreadable line', () => {
-  expect(() => tokenize(Buffer.from('ls /', 'utf16le').toString())).toThrow(/UTF-16/)
+describe('the input of the shell', () => {
+  const run = (...chunks: Uint8Array[]): Promise<number> =>
+    runShell({ server: gateway.address, command: [], input: Readable.from(chunks), output: new PassThrough() })
+
+  test.each([
+    ['Windows-1252', Buffer.from('create /garbled Grüße\r\n', 'latin1')],
+    ['UTF-16', Buffer.from('\ufeffcreate /garbled\r\n', 'utf16le')],
+    ['UTF-8 that ends within a character', Buffer.from('create /garbled ü').subarray(0, -1)],
+  ])('is refused in %s, and stores nothing', async (_, bytes) => {
+    await expect(run(bytes)).rejects.toMatchObject({ code: 'BadArguments', message: expect.stringContaining('UTF-8') })
+    await expect(shell([], ['get', '/garbled'])).rejects.toMatchObject({ code: 'NoNode' })
+  })
+
+  test('may have a byte order mark, and characters that span chunks', async () => {
+    expect(await run(...[...Buffer.from('\ufeffcreate /whole Grüße\r\n')].map((byte) => Uint8Array.of(byte)))).toBe(0)
+    expect((await shell(['get /whole', 'delete /whole'])).lines).toEqual(['Grüße'])
+  })
+
+  test('is in raw mode while a terminal is read', async () => {
+    const input = Object.assign(new PassThrough().end('quit\r'), { isTTY: true, setRawMode: vi.fn() })
+    expect(await runShell({ server: gateway.address, command: [], input, output: new PassThrough() })).toBe(0)
+    expect(input.setRawMode.mock.calls).toEqual([[true], [false]])
+  })
 })
 
 test('parses addresses', () => {
@@ -227,6 +248,7 @@ test.each([
   [['proxy', '--listen', '127.0.0.1:0'], '--zookeeper is missing'],
   [['proxy', '--listen', '127.0.0.1:0', '--zookeeper', 'a:b'], '--zookeeper must be'],
   [['proxy', '--listen', '127.0.0.1:0', '--zookeeper', 'a:1', '--frame-bytes', '-1'], '--frame-bytes'],
+  [['shell', 'create', '/a', 'Gr\ufffde'], 'not UTF-8'],
   [['shell', '--timeout', 'soon', 'ls', '/'], '--timeout must be'],
 ])('the command %j is refused with an error that names what is wrong', async (args, message) => {
   await expect(runCommand(args)).rejects.toMatchObject({

@@ -104,7 +104,6 @@ test('one unusable URL from a function is reported, and pages get the others', a
 })
 
 test.each<[string, SignalOptions, number]>([
-  ['a list', { ice: [TURN] }, 1],
   ['a function', { ice: () => [TURN] }, 1],
   ['turnPublic', { ice: [TURN], turnPublic: true }, 0],
   ['authorize', { ice: () => [TURN], authorize: () => true }, 0],

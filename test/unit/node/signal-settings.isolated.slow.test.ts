@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { signalWorker } from '../../../src/cloudflare/index.ts'
+import { type SignalWorker, signalWorker } from '../../../src/cloudflare/index.ts'
 import { settingsOf } from '../../../src/cloudflare/settings.ts'
 import { SignalServer } from '../../../src/node/index.ts'
 import { signalOptionsOf } from '../../../src/node/signal/commands.ts'
@@ -48,7 +48,7 @@ const ROWS: readonly Row[] = [
     [name, ['30000', '30s', '0.5 min'], 30_000],
     [name, ['soon'], REFUSED],
   ]),
-  ['keepDays', ['1.000'], 1, 'warns'],
+  ['keepDays', ['1.000'], REFUSED],
   ['heartbeat', ['30'], 30, 'warns'],
   ['heartbeat', ['30ms'], 30],
   ['stun', ['0'], 0, 'warns'],
@@ -100,7 +100,9 @@ const ROWS: readonly Row[] = [
   ['keepDirect', [DATABASE], DATABASE],
   ['keepDirect', ['./kept'], REFUSED],
   ['data', ['./my data'], './my data'],
-  ['data', [DATABASE], REFUSED],
+  ['data', [DATABASE, '~/data', 'Gr\ufffde'], REFUSED],
+  ['keep', ['~/kept'], REFUSED],
+  ['token', ['', 'hunter2\ufffd'], REFUSED],
 ]
 
 const variablesOf = (typed: Typed, before = ''): Typed =>
@@ -155,10 +157,10 @@ const ENTRIES: Readonly<Record<string, Entry>> = {
 
 const decorated = (text: string): string[] => [text, ` ${text}\r`, `"${text}"\r\n`, `\ufeff'${text}'`]
 const neededBy = (option: string): Typed =>
-  option === 'turnSecret' ? { ice: 'turn:a', token: 'open' } : option.startsWith('keep') ? { keep: DATABASE } : {}
+  option.startsWith('keep') ? { keep: DATABASE } : { token: 'open', ...(option === 'turnSecret' && { ice: 'turn:a' }) }
 
-test('the table has every setting except the token, which has its own test', () => {
-  expect(SETTING_NAMES.filter((name) => !ROWS.some(([option]) => option === name))).toEqual(['token'])
+test('the table has every setting', () => {
+  expect(SETTING_NAMES.filter((name) => !ROWS.some(([option]) => option === name))).toEqual([])
 })
 
 describe.each(Object.entries(ENTRIES))('%s', (_, { has, nameOf, read }) => {
@@ -177,6 +179,10 @@ describe.each(Object.entries(ENTRIES))('%s', (_, { has, nameOf, read }) => {
     await expect(read({ turnSecret: 's', token: 't' }, vi.fn())).rejects.toThrow('needs a turn: URL')
     await expect(read({ turnSecret: 's', ice: 'turn:a' }, vi.fn())).rejects.toThrow(/turn.?public/i)
   })
+
+  test('fixed TURN credentials need protection', async () => {
+    await expect(read({ ice: 'turn:ann:hunter2@a' }, vi.fn())).rejects.toThrow(/^(?!.*hunter2).*turn.?public/i)
+  })
 })
 
 describe.each(['variables', 'the Worker'])('%s', (name) => {
@@ -188,11 +194,33 @@ describe.each(['variables', 'the Worker'])('%s', (name) => {
       await expect(read({ [option]: empty }, vi.fn())).rejects.toThrow('is empty')
   })
 
-  test('an unknown variable is a warning with the right name', async () => {
-    const warn = vi.fn()
-    await read({ allowedOrigins: APP, tokn: 'hunter2', turnSecret: 's', ice: 'turn:a', turnPublic: '1' }, warn)
-    expect(warn.mock.calls.join()).toMatch(/^(?!.*hunter2).*mean TABKEEPER_ORIGIN\?.*mean TABKEEPER_TOKEN\?$/)
+  test.each([
+    [{ allowedOrigins: APP }, 'TABKEEPER_ORIGIN'],
+    [{ tokn: 'hunter2' }, 'TABKEEPER_TOKEN'],
+  ])('the misspelt variable of %j is refused with the right name', async (typed, meant) => {
+    await expect(read(typed, vi.fn())).rejects.toThrow(new RegExp(`^(?!.*hunter2).*mean ${meant}\\?$`))
   })
+
+  test('any other unknown variable is a warning, and those of other commands are ignored', async () => {
+    const warn = vi.fn()
+    const ofOthers = { link: 'a', secret: 'b', debug: '1', connectionsPerMinute: '5' }
+    await read({ ...ofOthers, port: 'tcp://service:8787', tokenFile: '/run/token', token: 'hunter2' }, warn)
+    expect(warn.mock.calls.flat()).toEqual(['_PORT', '_TOKEN_FILE'].map((end) => expect.stringContaining(end)))
+  })
+})
+
+test('a Worker with a function for ICE servers refuses fixed credentials for every visitor', async () => {
+  const env = { ENSEMBLES, TABKEEPER_ICE: 'turn:ann:hunter2@a' }
+  const health = (worker: SignalWorker, more = {}) =>
+    worker.fetch(new Request('http://localhost/health'), { ...env, ...more })
+  await expect(health(signalWorker({ ice: () => [] }))).rejects.toThrow('TABKEEPER_TURN_PUBLIC')
+  expect((await health(signalWorker({ ice: () => [] }), { TABKEEPER_TURN_PUBLIC: true })).ok).toBe(true)
+  expect((await health(signalWorker({ authorize: () => true }))).ok).toBe(true)
+})
+
+test('a Worker refuses an unknown option with a hint', () => {
+  expect(() => signalWorker({ authorise: () => false } as never)).toThrow('did you mean authorize?')
+  expect(() => signalWorker({ token: 'a' } as never)).toThrow('set a variable')
 })
 
 test.each(decorated('q3Zk+8vT/1Lm0A=='))('the token %j is accepted as typed, as meant and unescaped', async (token) => {

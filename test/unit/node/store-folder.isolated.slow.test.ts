@@ -34,7 +34,7 @@ async function openedAt(top: string): Promise<string> {
 }
 
 describe('the place of a store', () => {
-  test('is an empty or missing folder itself, also after other files have appeared there', async () => {
+  test('is a missing folder, or an empty and private one, itself, also after other files have appeared there', async () => {
     for (const top of [folder(), join(folder(), 'a', 'b')]) {
       expect(await openedAt(top)).toBe('')
       writeForeign(top, ['notes.txt', 'tabkeeper-replica/notes.txt'])
@@ -215,7 +215,7 @@ describe.skipIf(process.platform === 'win32')('modes', () => {
   }
 
   test.each(Object.entries(OPENERS))(
-    '%s creates private folders, and warns once of a readable one',
+    '%s creates a private store in any folder, and warns once if an existing one is readable',
     async (_, start) => {
       const warnings = captureWarnings()
       const [top, shared, readable] = [folder(), folder(), folder()]
@@ -228,7 +228,14 @@ describe.skipIf(process.platform === 'win32')('modes', () => {
           if (found.isDirectory()) expect([name, found.mode & 0o777]).toEqual([name, 0o700])
         }
       expect(statSync(readable).mode & 0o777).toBe(0o755)
-      expect(warnings.mock.calls.flat()).toEqual([expect.stringContaining(`can read the folder ${readable}: `)])
+      expect(readdirSync(readable, { withFileTypes: true }).map((entry) => entry.isDirectory())).toEqual([true])
+      expect(warnings).not.toHaveBeenCalled()
+
+      const existing = join(top, 'a', 'b')
+      chmodSync(existing, 0o755)
+      for (const _ of [1, 2]) await (await start(existing)).close()
+      expect(readdirSync(existing)).not.toContain(readdirSync(readable)[0])
+      expect(warnings.mock.calls.flat()).toEqual([expect.stringContaining(`can read the folder ${existing}: `)])
     },
   )
 

@@ -12,7 +12,7 @@ test.each(['pm2', 'systemd'])(
   'a task whose program gets the signal in the order of %s is returned',
   async (manager) => {
     const { queue, links } = await owner()
-    const command = work(links.member, MODULE, '--data', folder(), '--grace', '60')
+    const command = work(links.member, MODULE, '--queue', 'q', '--data', folder(), '--grace', '60')
     const report = join(folder(), 'report')
     const task = await queue.add('runProgram', report)
     const [, child = 0, program = 0] = await hanging(report)
@@ -81,7 +81,7 @@ test.each([
 test('handlers and their programs can print after the reader of the output has gone', async () => {
   const { queue, links } = await owner()
   await queue.configure({ keep: 10 })
-  const command = work(links.member, MODULE, '--data', folder(), '--slots', '1')
+  const command = work(links.member, MODULE, '--queue', 'q', '--data', folder(), '--slots', '1')
   await command.waitFor(/working on/)
   for (const pipe of command.pipes) pipe.destroy()
   for (const lines of [1, 2, 3]) expect(await (await queue.add('print', lines)).result()).toBe(lines)
@@ -89,7 +89,7 @@ test('handlers and their programs can print after the reader of the output has g
 
 test('a slow reader gets all output of a child that has been killed since', async () => {
   const { keeper, queue, links } = await owner()
-  const command = work(links.member, MODULE, '--data', folder(), '--slots', '1')
+  const command = work(links.member, MODULE, '--queue', 'q', '--data', folder(), '--slots', '1')
   for (const pipe of command.pipes) pipe.pause()
   await (await queue.add('print', 20_000)).result()
   command.kill('SIGTERM')
@@ -106,7 +106,7 @@ test('finished tasks leave room for the next, and a task without room is passed 
   expect(spawnSync('unshare', ['-rm', 'true']).status, 'Install util-linux, and allow user namespaces.').toBe(0)
   const { queue, links } = await owner()
   const env = { TABKEEPER_LINK: links.member, TMPDIR: folder(), TSX_DISABLE_CACHE: '1' }
-  const command = workWith({ env, through: SMALL_TEMP }, MODULE, '--data', folder(), '--slots', '1')
+  const command = workWith({ env, through: SMALL_TEMP }, MODULE, '--queue', 'q', '--data', folder(), '--slots', '1')
   const zeros = (size: number): Blob => new Blob([new Uint8Array(size)])
   for (let n = 0; n < 8; n++) await (await queue.add('copy', zeros(1_000_000))).result()
   expect(command.output).not.toContain('failed')

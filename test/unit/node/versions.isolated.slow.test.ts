@@ -36,7 +36,7 @@ function command(...args: string[]): Command {
 test('a newer member ends an older one and `work`, whose task is requeued without a crash', async () => {
   const { keeper, queue, links } = await owner()
   const data = folder()
-  const worker = work(links.member, MODULE, '--data', data)
+  const worker = work(links.member, MODULE, '--queue', 'q', '--data', data)
   const report = join(folder(), 'report')
   const { id } = await queue.add('hang', report, { retry: 0, maxCrashes: 0 })
   const [, ...pids] = await hanging(report)
@@ -103,7 +103,7 @@ test('after a rollback, a gateway and a member refuse their folder, which then o
 
 test('a newer gateway refuses older clients, directly and through the proxy, and serves plain ones', async () => {
   const gateway = closedLater(await next.Gateway.start({ listen: HERE, data: folder() }))
-  const proxy = closedLater(await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] }))
+  const proxy = closedLater(await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address], origins: ['*'] }))
   const direct = `127.0.0.1:${gateway.address.port}`
   for (const server of [direct, `ws://127.0.0.1:${proxy.address.port}`]) {
     const opening = Keeper.open({ ensemble: 'home', server, host: await nodeHost(), onNotice() {} })
