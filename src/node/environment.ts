@@ -10,9 +10,9 @@ const HEAD_BYTES = 64 * 1024
  * Rejects with BadArguments if Node has misread an environment file. Of text in UTF-16, or with only
  * CR between its lines, Node drops variables without a trace, so a server would lack its token.
  */
-export async function checkEnvironmentFiles(): Promise<void> {
+export async function checkEnvironmentFiles(execArgv: readonly string[]): Promise<void> {
   const options = { 'env-file': FILES, 'env-file-if-exists': FILES }
-  const { values } = parseArgs({ args: process.execArgv, options, strict: false })
+  const { values } = parseArgs({ args: [...execArgv], options, strict: false })
   for (const file of Object.keys(options).flatMap((flag) => values[flag] ?? [])) {
     const head = (await peek(String(file), 'head', HEAD_BYTES)) ?? ''
     if (head.includes('\0')) throw refuse(String(file), 'has NUL bytes, as text in UTF-16 has: save it as UTF-8')

@@ -1,7 +1,7 @@
 // The command `tabkeeper gateway`.
 import { KeeperError } from '../../base/errors.ts'
 import { readIceSetting } from '../../server/ice.ts'
-import { NOT_UTF8, readText } from '../../server/settings/readers.ts'
+import { NOT_UTF8, readSize, readText } from '../../server/settings/readers.ts'
 import { type Given, refuseSetting, type Source, unquoted } from '../../server/settings/sources.ts'
 import {
   explainMissing,
@@ -32,6 +32,7 @@ const FLAGS = {
   data: { type: 'string' },
   super: { type: 'string' },
   'enforce-quota': { type: 'boolean' },
+  'tree-bytes': { type: 'string' },
   ...ENSEMBLE_FLAGS,
 } as const
 
@@ -63,7 +64,14 @@ export function gatewayOptionsOf(args: readonly string[], env: object = process.
   const superDigest = optional(flags('super'), readText)
   if (superDigest !== undefined && !/^[^:]+:[A-Za-z0-9+/]{27}=$/.test(superDigest))
     throw refuse('--super', 'must be USER:HASH, the hash as in a digest ACL')
-  const own = { listen, data, enforceQuota: values['enforce-quota'] ?? false, ...(superDigest && { superDigest }) }
+  const treeBytesMax = optional(flags('treeBytes'), readSize)
+  const own = {
+    listen,
+    data,
+    enforceQuota: values['enforce-quota'] ?? false,
+    ...(superDigest && { superDigest }),
+    ...(treeBytesMax !== undefined && { treeBytesMax }),
+  }
   if (values.ensemble !== undefined) return { ...own, ensemble: ensembleOf(flags, env, data) }
   const unused = Object.keys(values).find((flag) => flag in ENSEMBLE_FLAGS)
   if (unused !== undefined) throw refuse(`--${unused}`, 'needs --ensemble')

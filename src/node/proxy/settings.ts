@@ -1,5 +1,5 @@
 // The settings that the proxy's command and its class share.
-import { amountReader, BYTES, COUNT, readOrigins, readToken } from '../../server/settings/readers.ts'
+import { amountReader, COUNT, readOrigins, readSize, readToken } from '../../server/settings/readers.ts'
 import type { Readers } from '../../server/settings/settings.ts'
 import { refuseSetting, type Source } from '../../server/settings/sources.ts'
 
@@ -15,8 +15,8 @@ export const PROXY_READERS: Readers<ProxySettings> = {
   origins: readOrigins,
   token: readToken,
   connectionsPerAddress: amountReader(COUNT, 'refused'),
-  frameBytesMax: amountReader(BYTES, 'refused'),
-  bytesPerSecond: amountReader(BYTES, 'refused'),
+  frameBytesMax: readSize,
+  bytesPerSecond: readSize,
 }
 
 /**

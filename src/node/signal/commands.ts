@@ -83,7 +83,7 @@ const variables: Source = fromVariables(process.env)
 const placeOf = (value: unknown, name: string): string => readPlace(needed({ name, value, isText: true }), logLine)
 
 export async function signal(args: readonly string[]): Promise<number> {
-  await checkEnvironmentFiles()
+  await checkEnvironmentFiles(process.execArgv)
   const options = signalOptionsOf(args)
   const started = await SignalServer.start(options)
   const stopped = interrupted()

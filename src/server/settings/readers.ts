@@ -87,6 +87,13 @@ export const amountReader =
     return amount
   }
 
+/** Reads a size in bytes, which may be `Infinity`. */
+export function readSize(given: Given, warn: Warn): number | undefined {
+  const size = amountReader(BYTES, 'refused')(given, warn)
+  if (size !== undefined && size % 1 > 0) throw refuseSetting(given, 'must be a whole number of bytes, or have a unit')
+  return size
+}
+
 export function readRetention(given: Given, warn: Warn): number | undefined {
   const days = amountReader(DAYS, 'accepted')(given, warn)
   if (days !== 0) return days

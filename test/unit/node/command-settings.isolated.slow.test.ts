@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { checkEnvironmentFiles } from '../../../src/node/environment.ts'
 import { gatewayOptionsOf } from '../../../src/node/gateway/command.ts'
 import { Gateway, WebSocketProxy } from '../../../src/node/index.ts'
 import { proxyOptionsOf } from '../../../src/node/proxy/command.ts'
@@ -69,6 +70,12 @@ describe('the gateway', () => {
     expect(() => read(SECRET, '--data=postgres://db/notes')).toThrow(refusal('--data', /directory/))
   })
 
+  test('reads a size', () => {
+    expect(read(SECRET, '--tree-bytes=2GB').treeBytesMax).toBe(2e9)
+    expect(read(SECRET, '--tree-bytes=unlimited').treeBytesMax).toBe(Number.POSITIVE_INFINITY)
+    expect(() => read(SECRET, '--tree-bytes=1.5')).toThrow(refusal('--tree-bytes', /whole number/))
+  })
+
   test('reads base64 with quotes and line breaks', () => {
     const secret = Buffer.alloc(64, 251)
     const typed = `"${secret.toString('base64').replace(/.{64}/, '$&\n')}"\r\n`
@@ -109,7 +116,7 @@ test("`work` demands a queue with a member's link, and reads lists, times and pl
   expect(
     read('--queue=a,b', '--queue=a\r', '--grace=60', '--session-timeout=2min', '--slots="2"', '--data=d\r'),
   ).toMatchObject({ queues: ['a', 'b'], grace: 60_000, sessionTimeout: 120_000, slots: 2, data: 'd' })
-  for (const mistake of ['--queue=*', '--grace=never', '--slots=1.5', '--data=~/data'])
+  for (const mistake of ['--queue=*', '--grace=never', '--slots=1.5', '--tree-bytes=0', '--data=~/data'])
     expect(() => read('--queue=a', mistake)).toThrow(refusal(mistake.replace(/=.*/, ''), /./))
   expect(() => planOf([MODULE], { TABKEEPER_LNK: links.guest })).toThrow(refusal('TABKEEPER_LNK', /TABKEEPER_LINK/))
 })
@@ -134,17 +141,21 @@ describe('a signaling server does not start without its token', () => {
 
   const FILE = 'NODE_ENV=production\r\nTABKEEPER_TOKEN=word\r\n'
 
-  test.each([
-    ['UTF-16', Buffer.from(`\ufeff${FILE}`, 'utf16le'), /UTF-8/],
-    ['UTF-16 without a mark', Buffer.from(FILE, 'utf16le'), /UTF-8/],
-    ['lines that end with CR', Buffer.from(FILE.replaceAll('\n', '')), /CRLF/],
-  ])('if its file has %s', (_, bytes, remedy) => {
+  test.each([FILE, `\ufeff${FILE}`])('if its file is %j in UTF-16', async (text) => {
     const file = join(folder(), 'env')
-    writeFileSync(file, bytes)
+    writeFileSync(file, text, 'utf16le')
+    await expect(checkEnvironmentFiles(['--env-file', file])).rejects.toEqual(refusal(file, /UTF-8/))
+    writeFileSync(file, text)
+    await checkEnvironmentFiles(['--env-file', file])
+  })
+
+  test('if the lines of its file end with CR', () => {
+    const file = join(folder(), 'env')
+    writeFileSync(file, FILE.replaceAll('\n', ''))
     const args = [`--env-file=${file}`, ...CLI, 'signal', ...LISTEN]
     expect(spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 60_000 })).toMatchObject({
       status: 2,
-      stderr: expect.stringMatching(remedy),
+      stderr: expect.stringContaining('CRLF'),
     })
   })
 })
