@@ -1,6 +1,6 @@
 // A barrier is closed while its `gate` node exists. A double barrier stores the number of its
 // latest round in the node `rounds`. Each round is a child `round-<number>`, with one ephemeral
-// child for each page that has entered.
+// child for each page that has entered. Until a round starts, its data is the number of members.
 //
 // Imported helpers: `untilAnswered` retries a step after a lost connection. `untilTrue` repeats a
 // check whenever its watch fires. `settleOutcome` is a `sync`, after which reads show all earlier
@@ -14,6 +14,7 @@ import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { abortError } from '../client/abort.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
+import { refuse } from '../client/arguments.ts'
 import { pinSession } from './across-sessions.ts'
 import { inKnownSession, repeatable } from './after-stop.ts'
 import { checkWhole } from './arguments.ts'
@@ -135,7 +136,8 @@ export class DoubleBarrier extends Opaque {
    * Enters the next round, and resolves when it starts.
    *
    * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired` or `Closed`. This page is
-   * then removed from the round.
+   * then removed from the round. `BadArguments` if pages with a different number of `members` are
+   * waiting.
    */
   async enter(options: WaitOptions = {}): Promise<Attendance> {
     using wait = waitSignal(this.#context.clock, options)
@@ -220,20 +222,32 @@ export class DoubleBarrier extends Opaque {
       const { data, stat } = await untilAnswered(client, (call) => client.getData(this.#path, call), signal)
       const last = Number(fromJson(data) ?? 0)
       const path = `${this.#path}/round-${last}`
-      const node = last === 0 ? null : await untilAnswered(client, (call) => client.exists(path, call), signal)
+      const node = last === 0 ? null : await untilAnswered(client, (call) => dataOrNull(client, path, call), signal)
       // Version 0 means that the round has not started.
-      if (node?.version === 0) return path
+      const isOpen = node?.stat.version === 0
+      if (isOpen) {
+        // STORED(0.9): A round has no data before it starts.
+        const members = fromJson(node.data) ?? this.#members
+        if (members === this.#members) return path
+        if (node.stat.numChildren > 0) {
+          const reason = `of "${this.#name}" are ${String(members)} while pages wait at it, not ${this.#members}`
+          throw refuse('members', `${reason}: pass the same number on all pages`)
+        }
+      }
       const next = `${this.#path}/round-${last + 1}`
       const open: readonly Op[] = [
         { op: 'setData', path: this.#path, data: String(last + 1), version: stat.version },
-        { op: 'create', path: next, mode: 'container' },
+        { op: 'create', path: next, data: String(this.#members), mode: 'container' },
+        // No page may enter the empty round for another number, because it would wait there alone.
+        ...(isOpen ? [{ op: 'delete', path, version: 0 } as const] : []),
       ]
       try {
         await untilAnswered(client, (call) => client.multi(open, call), signal)
         return next
       } catch (error) {
-        // Another page has opened this round, or this one has and the reply was lost.
-        if (!hasCode(error, 'BadVersion')) throw error
+        // Another page has opened this round, or this one has and the reply was lost. Or the empty
+        // round has changed.
+        if (!hasCode(error, 'BadVersion', 'NotEmpty', 'NoNode')) throw error
       }
     }
   }

@@ -1,5 +1,6 @@
 import { Opaque } from '../base/opaque.ts'
 import { abortError } from '../client/abort.ts'
+import { refuse } from '../client/arguments.ts'
 import { checkWhole } from './arguments.ts'
 import { Cell } from './cell.ts'
 import type { RecipeContext } from './context.ts'
@@ -10,20 +11,32 @@ export const LATCHES_ROOT = '/tk/latches'
 /**
  * The stored state of a latch. `left` is the remaining count, or null for the full count. `past`
  * counts how often the latch was opened and then reset. A waiter compares it to notice an opening
- * that was reset before the waiter saw it. A plain number stands for `left`, with a `past` of 0.
+ * that was reset before the waiter saw it. `count` is the full count of the latest `countDown`.
  */
-type Stored = number | { readonly left: number | null; readonly past: number }
+interface State {
+  readonly left: number | null
+  readonly past: number
+  readonly count?: number | undefined
+}
 
-const parts = (stored: Stored | undefined) => (typeof stored === 'object' ? stored : { left: stored ?? null, past: 0 })
+/** STORED(0.9): There is no `count`, and a plain number stands for `left`, with a `past` of 0. */
+type Stored = number | State
+
+const parts = (stored: Stored | undefined): State =>
+  typeof stored === 'object' ? stored : { left: stored ?? null, past: 0 }
 
 /**
  * A latch that opens after `count` calls of `countDown`, and stays open until `reset`. Each call
  * counts exactly once, even if its reply is lost. Get one from `keeper.latch`.
+ *
+ * The `count` of the first `countDown` applies until `reset`. Meanwhile, all other methods of a
+ * latch with a different `count` reject with `BadArguments`.
  */
 export class CountdownLatch extends Opaque {
   readonly #context: RecipeContext
   /** A shared JSON value, whose `update` is a compare-and-swap loop that applies exactly once. */
   readonly #cell: Cell<Stored>
+  readonly #name: string
   readonly #count: number
 
   /** @internal */
@@ -31,6 +44,7 @@ export class CountdownLatch extends Opaque {
     super()
     checkWhole(count, 'count', 1)
     this.#context = context
+    this.#name = name
     this.#count = count
     this.#cell = new Cell(context, name, LATCHES_ROOT)
   }
@@ -40,7 +54,19 @@ export class CountdownLatch extends Opaque {
    * open.
    */
   async remaining(): Promise<number> {
-    return parts((await this.#cell.get())?.value).left ?? this.#count
+    return this.#left(parts((await this.#cell.get())?.value))
+  }
+
+  #left(state: State): number {
+    if (state.left === null) return this.#count
+    this.#checkCount(state)
+    return state.left
+  }
+
+  #checkCount({ count = this.#count }: State): void {
+    if (count === this.#count) return
+    const remedy = 'pass the same count on all pages, or reset the latch'
+    throw refuse('count', `of "${this.#name}" is ${count} while it is in use, not ${this.#count}: ${remedy}`)
   }
 
   /**
@@ -51,9 +77,8 @@ export class CountdownLatch extends Opaque {
    */
   async countDown(options: WaitOptions = {}): Promise<number> {
     const { value } = await this.#cell.update((stored) => {
-      const { left, past } = parts(stored)
-      const next = Math.max(0, (left ?? this.#count) - 1)
-      return past === 0 ? next : { left: next, past }
+      const state = parts(stored)
+      return { left: Math.max(0, this.#left(state) - 1), past: state.past, count: this.#count }
     }, options)
     return parts(value).left ?? this.#count
   }
@@ -67,9 +92,10 @@ export class CountdownLatch extends Opaque {
     using wait = waitSignal(this.#context.clock, options)
     let before: number | null = null
     for await (const now of this.#cell.watch({ signal: wait.signal })) {
-      const { left, past } = parts(now?.value)
-      before ??= past
-      if (left === 0 || past > before) return
+      const state = parts(now?.value)
+      before ??= state.past
+      if (state.past > before) return this.#checkCount(state)
+      if (this.#left(state) === 0) return
     }
     throw abortError(wait.signal)
   }
@@ -77,8 +103,8 @@ export class CountdownLatch extends Opaque {
   /** Closes the latch again, and restores its full count. */
   async reset(): Promise<void> {
     await this.#cell.update((stored) => {
-      const { left, past } = parts(stored)
-      return { left: null, past: past + (left === 0 ? 1 : 0) }
+      const { left, past, count } = parts(stored)
+      return { left: null, past: past + (left === 0 ? 1 : 0), count }
     })
   }
 }
