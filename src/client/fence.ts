@@ -87,6 +87,13 @@ export class Fence implements Disposable {
     return this.#kind === 'blind' && this.#abandoned.length > 0
   }
 
+  /** True if both writes were called under the same holds, so that they may share a transaction. */
+  isLike(other: Fence): boolean {
+    const same = (a: readonly FencedSection[], b: readonly FencedSection[]): boolean =>
+      a.length === b.length && a.every((section, at) => section === b[at])
+    return same(this.#sections, other.#sections) && same(this.#abandoned, other.#abandoned)
+  }
+
   /**
    * Calls `send` with the operations, followed by the guards. `send` applies them in one
    * transaction, and resolves with its zxid. Rejects with a LockLostError if the write is refused.
