@@ -4,6 +4,7 @@ import { KeeperError } from '../base/errors.ts'
 import { withoutSecrets } from '../server/refusals.ts'
 import { withoutLinks } from './arguments.ts'
 import { runCommand } from './commands.ts'
+import { checkEnvironmentFiles } from './environment.ts'
 
 if (process.env['TABKEEPER_DEBUG'] === '1') setDebugSink((line) => process.stderr.write(`tabkeeper:node ${line}\n`))
 
@@ -14,6 +15,7 @@ for (const stream of [process.stdout, process.stderr])
   })
 
 try {
+  await checkEnvironmentFiles(process.execArgv)
   process.exitCode = await runCommand(process.argv.slice(2))
 } catch (error) {
   // Expected errors, which have a code, are printed without a stack trace.

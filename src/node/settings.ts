@@ -1,7 +1,7 @@
 // The readers of addresses and places, which need Node. All commands share them.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { NOT_UTF8, readText } from '../server/settings/readers.ts'
+import { damageIn, readText } from '../server/settings/readers.ts'
 import { type Given, refuseSetting, unquoted, type Warn } from '../server/settings/sources.ts'
 import { FOUNDED, KEPT_SUBFOLDER, REPLICA } from './leveldb/own-files.ts'
 import { type Address, parseAddress, parseAddresses } from './net/address.ts'
@@ -31,11 +31,14 @@ export function readPort(given: Given): number {
   return Number(text)
 }
 
-/** True if a LevelDB database of any kind of store lies in this folder, or in a store's subfolder. */
-export const holdsStore = (folder: string): boolean =>
-  ['', 'logs', REPLICA.subfolder, FOUNDED.subfolder, join(KEPT_SUBFOLDER, 'logs')].some((inner) =>
-    existsSync(join(folder, inner, 'CURRENT')),
-  )
+const holdsDatabase = (folder: string, places: readonly string[]): boolean =>
+  places.some((place) => existsSync(join(folder, place, 'CURRENT')))
+
+/** True if a replica's database lies in this folder, or in its subfolder. */
+export const holdsReplicaStore = (folder: string): boolean => holdsDatabase(folder, ['', REPLICA.subfolder])
+
+const holdsStore = (folder: string): boolean =>
+  holdsReplicaStore(folder) || holdsDatabase(folder, ['logs', FOUNDED.subfolder, join(KEPT_SUBFOLDER, 'logs')])
 
 /** Reads the location of a store: a folder, or a PostgreSQL URL in a form that providers show. */
 export function readPlace(given: Given, warn: Warn): string {
@@ -52,7 +55,7 @@ export const readFolder = (given: Given, warn: Warn): string => readLocation(giv
 function folderMistake(place: string, alternative = ''): string | null {
   if (place === '' || NO_FOLDER.test(place)) return `must be a directory${alternative}`
   if (UNEXPANDED.test(place)) return 'begins with a ~ or a variable, which only a shell expands: write the whole path'
-  return place.includes('\ufffd') ? NOT_UTF8 : null
+  return damageIn(place)
 }
 
 function readLocation(given: Given, warn: Warn, mistakeIn: (place: string) => string | null): string {

@@ -1,7 +1,7 @@
 // The command `tabkeeper gateway`.
 import { KeeperError } from '../../base/errors.ts'
 import { readIceSetting } from '../../server/ice.ts'
-import { NOT_UTF8, readSize, readText } from '../../server/settings/readers.ts'
+import { damageIn, readSize, readText } from '../../server/settings/readers.ts'
 import { type Given, refuseSetting, type Source, unquoted } from '../../server/settings/sources.ts'
 import {
   explainMissing,
@@ -15,7 +15,7 @@ import {
   withVariables,
 } from '../arguments.ts'
 import { formatAddress } from '../net/address.ts'
-import { holdsStore, readAddress, readFolder } from '../settings.ts'
+import { holdsReplicaStore, readAddress, readFolder } from '../settings.ts'
 import { type EnsembleOptions, Gateway, type GatewayOptions } from './gateway.ts'
 
 const ENSEMBLE_FLAGS = {
@@ -120,13 +120,17 @@ function readSecretBytes(given: Given): Uint8Array {
  */
 function readExact(given: Given, data: string): string {
   const typed = String(given.value)
-  const stray = 'has quotes or white space, such as a line end, around it. They would count, so remove them'
-  const mistake = typed.includes('\ufffd') ? NOT_UTF8 : unquoted(typed) === typed ? null : stray
+  const mistake = damageIn(typed) ?? strayIn(typed)
   if (mistake === null) return typed
   // STORED(0.9): A folder may have been created with such a text, and opens with no other.
-  if (!holdsStore(data)) throw refuseSetting(given, mistake)
+  if (!holdsReplicaStore(data)) throw refuseSetting(given, mistake)
   printWarning(`${given.name} ${mistake}, unless ${data} was created with this very text.`)
   return typed
+}
+
+function strayIn(text: string): string | null {
+  if (unquoted(text) !== text) return 'has quotes or white space, such as a line end, around it: remove them'
+  return text.includes('\u00a0') ? 'has a no-break space, as text from a web page may: type a plain one' : null
 }
 
 /** Reads a list of WebSocket URLs. A comma separates only before a URL, since a token may have one. */

@@ -28,7 +28,6 @@ import {
   refuse,
   withVariables,
 } from '../arguments.ts'
-import { checkEnvironmentFiles } from '../environment.ts'
 import { type Address, formatAddress } from '../net/address.ts'
 import { logLine } from '../net/http-server.ts'
 import { readAddress, readFolder, readPlace, readPort } from '../settings.ts'
@@ -83,7 +82,6 @@ const variables: Source = fromVariables(process.env)
 const placeOf = (value: unknown, name: string): string => readPlace(needed({ name, value, isText: true }), logLine)
 
 export async function signal(args: readonly string[]): Promise<number> {
-  await checkEnvironmentFiles(process.execArgv)
   const options = signalOptionsOf(args)
   const started = await SignalServer.start(options)
   const stopped = interrupted()

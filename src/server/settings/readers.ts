@@ -8,9 +8,17 @@ export type Reader<T> = (given: Given, warn: Warn) => T | undefined
 /** What U+FFFD in a value means: Node puts it in place of the bytes that it cannot decode. */
 export const NOT_UTF8 = 'has bytes that are not UTF-8: save its file as UTF-8'
 
+/** Says how an environment file has garbled a value. Returns null if there is no sign of that. */
+export function damageIn(text: string): string | null {
+  if (text.includes('\ufffd')) return NOT_UTF8
+  // Docker and systemd take a comment at the end of a line for a part of the value.
+  return /\s#\s/.test(text) ? 'contains a comment: move that to a line of its own' : null
+}
+
 export function readText(given: Given): string {
   if (typeof given.value !== 'string') throw refuseSetting(given, 'must be a string')
-  if (given.value.includes('\ufffd')) throw refuseSetting(given, NOT_UTF8)
+  const damage = damageIn(given.value)
+  if (damage !== null) throw refuseSetting(given, damage)
   return unquoted(given.value)
 }
 

@@ -88,6 +88,14 @@ describe('the gateway', () => {
     expect(() => read(SECRET, '--ensemble', typed)).toThrow(refusal('--ensemble', /line end/))
   })
 
+  test.each([
+    ['open\u00a0sesame', /no-break/],
+    ['open sesame # ours', /comment/],
+    ['Sesam \ufffdffne dich', /UTF-8/],
+  ])('names what has garbled the password %j', (typed, cause) => {
+    expect(() => read({ TABKEEPER_SECRET: typed })).toThrow(refusal('TABKEEPER_SECRET', cause))
+  })
+
   test('names a misspelt variable of its own, and ignores all others', () => {
     expect(() => read({ TABKEEPER_SECERT: 'a' })).toThrow(refusal('TABKEEPER_SECERT', /mean TABKEEPER_SECRET\?/))
     expect(read({ ...SECRET, TABKEEPER_TOKN: 'a', TABKEEPER_KEEP: '' }).ensemble?.secret).toBe('open sesame')

@@ -101,8 +101,8 @@ const ROWS: readonly Row[] = [
   ['keepDirect', ['./kept'], REFUSED],
   ['data', ['./my data'], './my data'],
   ['data', [DATABASE, '~/data', 'Gr\ufffde'], REFUSED],
-  ['keep', ['~/kept'], REFUSED],
-  ['token', ['', 'hunter2\ufffd'], REFUSED],
+  ['keep', ['~/kept', 'kept # the volume'], REFUSED],
+  ['token', ['', 'hunter2\ufffd', 'hunter2 # ours'], REFUSED],
 ]
 
 const variablesOf = (typed: Typed, before = ''): Typed =>
