@@ -42,6 +42,7 @@ testOptions<null>(
     ),
     GatewayOptions: about<GatewayOptions, null>(
       {
+        treeBytesMax: 'number',
         data: 'text',
         listen: 'address',
         superDigest: 'text',
