@@ -76,6 +76,7 @@ async function disturb(faults: readonly ('crash' | 'freeze')[], steps: Iterable<
   let tab = await puppets.open()
   let other = await puppets.open()
   let user = await visit(tab)
+  let commitStep = Number.POSITIVE_INFINITY
   for (const step of steps) {
     await save(tab)
     await reload(other)
@@ -101,7 +102,9 @@ async function disturb(faults: readonly ('crash' | 'freeze')[], steps: Iterable<
         if (warnings.length === 0) expect(await stored(tab, user.id)).toEqual([])
         await reload(tab)
       }
-      const isCommitted = !/^open .*forgotten-/.test(reached) || warnings !== null
+      const isCommitPoint = /^open .*forgotten-/.test(reached)
+      if (isCommitPoint && typeof step === 'number') commitStep = Math.min(commitStep, step)
+      const isCommitted = warnings !== null || (!isCommitPoint && (typeof step === 'string' || step > commitStep))
       // The user's own data has no quorum while one of its voters is frozen.
       if (!isCommitted) await other.thaw()
       const next = await visit(tab)

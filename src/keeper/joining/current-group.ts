@@ -98,6 +98,8 @@ export const followRecovery = <K extends Administered>(keeper: K, parent: Ensemb
 
 /** Moves a remembered group to a new ensemble of its name, which `Keeper.join` has joined. */
 export async function followJoin<K extends Administered>(keeper: K, text: string | URL): Promise<K> {
+  // A Node process has no groups.
+  if (!('document' in globalThis)) return keeper
   const invited = readInvitation(text)
   if (invited.role !== 'member' || groupNameOf(invited) === null) return keeper
   const { ensemble, id } = invited
