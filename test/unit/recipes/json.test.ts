@@ -31,7 +31,6 @@ test.each([
 
 test('values that survive serialization are written as before', () => {
   const usable = {
-    date: new Date(0),
     url: new URL('https://example.org/'),
     empty: {},
     none: Object.create(null),

@@ -74,9 +74,9 @@ test('any page gets the meta, the time and the shared value of a job that has lo
   expect(await tabs.codeOf(job.shared())).toBe('NoNode')
 })
 
-test('meta must be small and plain JSON', async () => {
+test('meta must be small, and cannot have files', async () => {
   const refusal = (meta: unknown) => tabs.errorOf(here.queue.map('read', [1], { id: 'j', meta }))
-  for (const meta of [new Map(), { file: photo() }, 1n, () => 1, new Uint8Array(1)])
+  for (const meta of [{ file: photo() }, () => 1, { 'tabkeeper:value': '[1]' }])
     expect(await refusal(meta)).toMatchObject({ code: 'BadArguments', path: 'meta' })
   expect(await refusal('ö'.repeat(2048))).toMatchObject({ code: 'TooLarge', path: 'meta' })
   expect(await find('j')).toBeNull()

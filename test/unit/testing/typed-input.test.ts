@@ -27,15 +27,14 @@ test.each(['0 0 12 * * ?', '0 12 ? * 1', '@daily', '2099-02-01T09:00'])('the cro
   expect(await queue.schedules()).toMatchObject([{ times: { cron } }])
 })
 
-test('a name that looks like another one gets a warning, and so does NaN in a cell', async () => {
+test('a name that looks like another one gets a warning', async () => {
   const warn = captureWarnings()
   const keeper = await ensemble.open()
   checkOpenOptions({ ensemble: 'notes ' })
   keeper.channel('cafe\u0301')
-  await keeper.cell('caf\u00e9').set({ left: null, ratio: Number.NaN })
+  keeper.cell('caf\u00e9')
   expect(warn.mock.calls.flat()).toEqual([
     expect.stringContaining('ensemble "notes "'),
     expect.stringContaining('normalize'),
-    expect.stringContaining('ratio is NaN'),
   ])
 })

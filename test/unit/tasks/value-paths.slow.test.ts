@@ -1,0 +1,142 @@
+// A value arrives as it was sent on every path, or the call is refused.
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { utf8 } from '../../../src/base/bytes.ts'
+import type { AnyTasks, Handlers } from '../../../src/task-model/task-types.ts'
+import { packResults } from '../../../src/task-model/values/guest-result.ts'
+import { toValue } from '../../../src/task-model/values/value.ts'
+import { unpackResults } from '../../../src/task-worker/guests/guest-values.ts'
+import { fc } from '../../fixtures/fast-check.ts'
+import { datedValue, nested, REFUSED, samples } from '../../fixtures/values.ts'
+import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
+
+let tabs: ExecutorTabs
+beforeEach(async () => {
+  tabs = new ExecutorTabs(3)
+  await tabs.dispatch()
+})
+afterEach(() => tabs.close())
+
+const handlers = (): Handlers<AnyTasks> => ({
+  echo: (input, { shared }) => [input, shared],
+  refused: (index) => REFUSED[index]?.make(),
+  async resume(input, { attempt, checkpoint, saveCheckpoint }) {
+    if (attempt > 0) return checkpoint
+    await saveCheckpoint(input)
+    throw new Error('once more')
+  },
+})
+
+describe.each(PLACES)('with handlers in a %s', (place) => {
+  test('inputs, shared values, meta and results arrive unchanged, also on a page that opens later', async () => {
+    await tabs.work(place, handlers)
+    const { queue } = await tabs.page()
+    const values = samples(80)
+    const few = values.slice(0, 12)
+    const alone = few.map((value) => [value, undefined])
+    const single = await tabs.until(Promise.all(few.map((value) => queue.add('echo', value))))
+    const together = await tabs.until(queue.addAll(few.map((input) => ({ name: 'echo', input }))))
+    for (const tasks of [single, together])
+      expect(await tabs.until(Promise.all(tasks.map((task) => task.result())))).toEqual(alone)
+
+    const [shared] = values
+    const job = await tabs.until(queue.map('echo', values, { id: 'j', shared, meta: shared }))
+    const results = values.map((value) => [value, shared])
+    expect(await tabs.until(job.result())).toEqual(results)
+    const later = await tabs.until((await tabs.page()).queue.job('j'))
+    if (later === null) throw new Error('the job is gone')
+    expect(await tabs.until(later.result())).toEqual(results)
+    expect([job.meta, later.meta, await tabs.until(later.shared())]).toEqual([shared, shared, shared])
+    expect(later.meta).toBe(later.meta)
+  })
+
+  test('a result that cannot arrive fails its task with a short reason', async () => {
+    await tabs.work(place, handlers)
+    const { queue } = await tabs.page()
+    for (const [index, { reason }] of REFUSED.entries()) {
+      const error = await tabs.errorOf(queue.add('refused', index).then((task) => task.result()))
+      expect(error).toMatchObject({ message: expect.stringMatching(reason) })
+      expect(String(error).length).toBeLessThan(300)
+    }
+  })
+})
+
+test.each(['page', 'Web Worker'] as const)('checkpoints of tasks and of items arrive unchanged in a %s', async (place) => {
+  await tabs.work(place, handlers)
+  const { queue } = await tabs.page()
+  const values = samples(40)
+  const job = await tabs.until(queue.map('resume', values, { retry: { max: 1, backoff: 0 } }))
+  expect(await tabs.until(job.result())).toEqual(values)
+})
+
+test("a schedule's input arrives unchanged", async () => {
+  const seen: unknown[] = []
+  await tabs.work('page', () => ({ note: (input) => void seen.push(input) }))
+  const { queue } = await tabs.page()
+  const [input] = samples(1)
+  await tabs.until(queue.schedule('s', { every: 60_000 }, { name: 'note', input }))
+  await tabs.pass(130_000)
+  expect(seen.slice(0, 2)).toEqual([input, input])
+})
+
+test.each(REFUSED)('every call refuses $name', async ({ make, code, reason }) => {
+  const { queue } = await tabs.page()
+  const input = make()
+  const calls = [
+    () => queue.add('echo', input),
+    () => queue.addAll([{ name: 'echo', input }]),
+    () => queue.map('echo', [input]).then((job) => job.added),
+    () => queue.map('echo', [1], { shared: input }),
+    () => queue.map('echo', [1], { meta: input }),
+    () => queue.schedule('s', { every: 60_000 }, { name: 'echo', input }),
+  ]
+  for (const call of calls) {
+    const error = await tabs.errorOf(call())
+    expect(error).toMatchObject({ code, message: expect.stringMatching(reason) })
+    expect(String(error).length).toBeLessThan(200)
+  }
+})
+
+test('a value that JSON can represent is stored as JSON, with shared references and up to the deepest level', () => {
+  const point = { x: 1 }
+  for (const value of [{ at: '1970-01-01T00:00:00.000Z', none: undefined }, [point, point], nested(1000)])
+    expect(toValue('input', value, 1e6).bytes).toEqual(utf8(JSON.stringify(value)))
+})
+
+test('inputs that differ in a Date are different inputs', async () => {
+  await tabs.work('page', handlers)
+  const { queue } = await tabs.page()
+  const run = async (time: number, sharedTime = 0): Promise<unknown> => {
+    const job = await queue.map('echo', [{ at: new Date(time) }], { id: 'j', shared: new Date(sharedTime) })
+    await job.added
+    return job.result()
+  }
+  expect(await tabs.until(run(1))).toEqual(await tabs.until(run(1)))
+  for (const other of [() => run(2), () => run(Number.NaN), () => run(1, 2)])
+    expect(await tabs.codeOf(other())).toBe('NodeExists')
+})
+
+test('a job whose Dates were stored as text, as 0.9 did, resumes with the same Dates', async () => {
+  const inputs = [...numbers(40), Number.NaN].map((time) => ({ at: new Date(time) }))
+  const stored = JSON.parse(JSON.stringify(inputs))
+  const first = await tabs.page()
+  await tabs.until(first.queue.map('echo', stored, { id: 'j', shared: stored[1] }).then((job) => job.added))
+  await tabs.work('page', handlers)
+  const job = await tabs.until((await tabs.page()).queue.map('echo', inputs, { id: 'j', shared: inputs[1] }))
+  await tabs.until(job.added)
+  expect(await tabs.until(job.result())).toEqual(stored.map((input: unknown) => [input, stored[1]]))
+})
+
+test("a guest's result takes at most a few times the size of its message", () => {
+  fc.assert(
+    fc.property(datedValue, (value) => {
+      const parcel = packResults([value])
+      const arrived = unpackResults(parcel)[0]?.()
+      expect(arrived).toEqual(value)
+      expect(toValue('result', arrived, 1e9).bytes.length).toBeLessThan(4 * utf8(parcel.text).length)
+    }),
+  )
+  for (const tag of ['#Date:1', '#Date:', '#Map', '#']) {
+    const [read] = unpackResults({ text: JSON.stringify([{ value: [tag] }]), parts: [] })
+    expect(read).toThrow('unknown tag')
+  }
+})
