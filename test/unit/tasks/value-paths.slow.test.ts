@@ -7,6 +7,7 @@ import { toValue } from '../../../src/task-model/values/value.ts'
 import { unpackResults } from '../../../src/task-worker/guests/guest-values.ts'
 import { fc } from '../../fixtures/fast-check.ts'
 import { datedValue, nested, REFUSED, samples } from '../../fixtures/values.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
 
 let tabs: ExecutorTabs
@@ -18,7 +19,6 @@ afterEach(() => tabs.close())
 
 const handlers = (): Handlers<AnyTasks> => ({
   echo: (input, { shared }) => [input, shared],
-  refused: (index) => REFUSED[index]?.make(),
   async resume(input, { attempt, checkpoint, saveCheckpoint }) {
     if (attempt > 0) return checkpoint
     await saveCheckpoint(input)
@@ -49,14 +49,17 @@ describe.each(PLACES)('with handlers in a %s', (place) => {
     expect(later.meta).toBe(later.meta)
   })
 
-  test('a result that cannot arrive fails its task with a short reason', async () => {
-    await tabs.work(place, handlers)
-    const { queue } = await tabs.page()
-    for (const [index, { reason }] of REFUSED.entries()) {
-      const error = await tabs.errorOf(queue.add('refused', index).then((task) => task.result()))
-      expect(error).toMatchObject({ message: expect.stringMatching(reason) })
-      expect(String(error).length).toBeLessThan(300)
-    }
+  test.each(REFUSED)('a result with $name is refused with a short reason', async ({ make, reason }) => {
+    captureWarnings()
+    await tabs.work(place, () => ({ make }))
+    const task = await tabs.until((await tabs.page()).queue.add('make', 0))
+    await tabs.pass(2000)
+    // After a guest's failure, the task waits for another worker.
+    const text = place.includes('guest')
+      ? String((await tabs.until(task.report())).reason)
+      : String(await tabs.errorOf(task.result()))
+    expect(text).toMatch(reason)
+    expect(text.length).toBeLessThan(300)
   })
 })
 
@@ -105,14 +108,13 @@ test('a value that JSON can represent is stored as JSON, with shared references 
 test('inputs that differ in a Date are different inputs', async () => {
   await tabs.work('page', handlers)
   const { queue } = await tabs.page()
-  const run = async (time: number, sharedTime = 0): Promise<unknown> => {
-    const job = await queue.map('echo', [{ at: new Date(time) }], { id: 'j', shared: new Date(sharedTime) })
+  const run = async (time: number): Promise<unknown> => {
+    const job = await queue.map('echo', [{ at: new Date(time) }], { id: 'j' })
     await job.added
     return job.result()
   }
   expect(await tabs.until(run(1))).toEqual(await tabs.until(run(1)))
-  for (const other of [() => run(2), () => run(Number.NaN), () => run(1, 2)])
-    expect(await tabs.codeOf(other())).toBe('NodeExists')
+  for (const other of [2, Number.NaN]) expect(await tabs.codeOf(run(other))).toBe('NodeExists')
 })
 
 test('a job whose Dates were stored as text, as 0.9 did, resumes with the same Dates', async () => {

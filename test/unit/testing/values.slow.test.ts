@@ -42,9 +42,9 @@ test('messages and shared values of a channel arrive unchanged', async () => {
   const other = (await ensemble.open()).channel('room')
   const heard: unknown[] = []
   other.onmessage = ({ data }) => heard.push(data)
-  await new Promise((resolve) => other.addEventListener('join', resolve))
   const room = (await ensemble.open()).channel('room')
   room.share(values[0])
+  other.share(0)
   await vi.waitFor(() => expect(room.others).toHaveLength(1), 10_000)
   for (const value of values) room.postMessage(value)
   await vi.waitFor(() => expect(heard).toEqual(values), 10_000)
