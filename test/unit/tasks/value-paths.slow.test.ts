@@ -63,13 +63,16 @@ describe.each(PLACES)('with handlers in a %s', (place) => {
   })
 })
 
-test.each(['page', 'Web Worker'] as const)('checkpoints of tasks and of items arrive unchanged in a %s', async (place) => {
-  await tabs.work(place, handlers)
-  const { queue } = await tabs.page()
-  const values = samples(40)
-  const job = await tabs.until(queue.map('resume', values, { retry: { max: 1, backoff: 0 } }))
-  expect(await tabs.until(job.result())).toEqual(values)
-})
+test.each(['page', 'Web Worker'] as const)(
+  'checkpoints of tasks and of items arrive unchanged in a %s',
+  async (place) => {
+    await tabs.work(place, handlers)
+    const { queue } = await tabs.page()
+    const values = samples(40)
+    const job = await tabs.until(queue.map('resume', values, { retry: { max: 1, backoff: 0 } }))
+    expect(await tabs.until(job.result())).toEqual(values)
+  },
+)
 
 test("a schedule's input arrives unchanged", async () => {
   const seen: unknown[] = []
