@@ -62,13 +62,15 @@ export async function holdsReplica({ db, directory }: LevelStore): Promise<boole
 }
 
 /**
- * Returns true if `tag`, the hash of a secret, matches the one stored when the log was created. If
- * none is stored, as by a standalone gateway, every secret is accepted. A missing tag is never
- * added later, because a mistyped secret would then lock out the correct one.
+ * Returns true if `tag`, the hash of a secret, may open the store. A log that has no tag, as that
+ * of a standalone gateway, gets this one, so that no other secret opens it afterwards. If that
+ * secret was mistyped, a standalone gateway still opens the log.
  */
 export async function knowsSecret(store: LevelStore, tag: string): Promise<boolean> {
   const kept = await store.db.get(SECRET)
-  return kept === undefined || fromUtf8(kept) === tag
+  if (kept !== undefined) return fromUtf8(kept) === tag
+  if (await holdsReplica(store)) await store.db.put(SECRET, utf8(tag), { sync: true })
+  return true
 }
 
 /**
