@@ -1,6 +1,6 @@
 // The options that the client's methods accept, for `checkOptions`. Each key is a valid option, and
-// its value lists wrong names that callers may try, for the "did you mean …?" warning.
-import type { CallOptions, CreateOptions, Op, ReadOptions, VersionOptions } from './api.ts'
+// its value lists wrong names that callers may try, for the "did you mean …?" hint.
+import type { CallOptions, CreateOptions, Op, ReadOp, ReadOptions, VersionOptions } from './api.ts'
 import { checkSignal } from './arguments.ts'
 import { checkOptions, type WrongNames } from './known-options.ts'
 import type { CheckNames } from './options.ts'
@@ -28,13 +28,16 @@ const STREAM_OPTIONS: WrongNames<StreamOptions> = {
 
 type OptionsOf<K extends Op['op']> = WrongNames<Extract<Op, { readonly op: K }>>
 const { signal: _, parents: __, ifMissing: ___, ...NODE_OPTIONS } = CREATE_OPTIONS
-const CHANGE_OPTIONS = { op: 'type kind', path: 'node', ...CONDITION }
-/** The keys of each operation of a `multi`. */
-const OP_OPTIONS: { readonly [K in Op['op']]: OptionsOf<K> } = {
+const READ_OP = { op: 'type kind', path: 'node' }
+const CHANGE_OPTIONS = { ...READ_OP, ...CONDITION }
+/** The keys of each operation of a `multi` or a `multiRead`. */
+const OP_OPTIONS: { readonly [K in Op['op']]: OptionsOf<K> } & Record<ReadOp['op'], WrongNames<ReadOp>> = {
   create: { op: 'type kind', path: 'node', data: 'value', ...NODE_OPTIONS },
   delete: CHANGE_OPTIONS,
   setData: { ...CHANGE_OPTIONS, data: 'value' },
   check: CHANGE_OPTIONS,
+  getData: READ_OP,
+  getChildren: READ_OP,
 }
 
 const TABLES = {

@@ -23,9 +23,11 @@ import type {
 import { checkAcl, checkData, checkObject, checkPath, checkSignal, checkVersion, refuse, showAcl } from './arguments.ts'
 import { requeueOf } from './before-close.ts'
 import { Chroot } from './chroot.ts'
-import { type Created, checkIfMissing, createIfMissing, createNode } from './create.ts'
+import { copyArgument } from './copy.ts'
+import { type Created, CreatesIfMissing, checkIfMissing, createNode } from './create.ts'
 import type { Connector } from './frame-pipe.ts'
 import type { KeyAuth, KeyPair } from './key-auth.ts'
+import { MissingParents } from './missing-parents.ts'
 import type { CallGate, CheckNames, ClientOptions, OptionsKind } from './options.ts'
 import { ownedNodes } from './owned-nodes.ts'
 import { failure, Requests } from './requests.ts'
@@ -59,6 +61,10 @@ export class Client implements ZnodeClient {
   readonly #keyAuth: KeyAuth | undefined
   readonly #checkNames: CheckNames | undefined
   readonly #gate: CallGate | undefined
+  /** True if the server is known to be a replica before this session has connected. */
+  readonly #expectsAdditions: boolean
+  readonly #ifMissing = new CreatesIfMissing()
+  readonly #order = new MissingParents()
   #closing: Promise<void> | null = null
 
   /**
@@ -90,6 +96,8 @@ export class Client implements ZnodeClient {
     // True if the server can keep several watches per client and path.
     const coexist = (): boolean => this.#session.watchesCoexist
     this.#keys = previous === undefined ? new Set() : previous.#keys
+    this.#expectsAdditions =
+      previous === undefined ? options.offlineReads !== undefined : previous.#expectsAdditions || previous.additions > 0
     this.#keyAuth = options.keyAuth
     this.#checkNames = options.checkNames
     this.#watches =
@@ -160,10 +168,6 @@ export class Client implements ZnodeClient {
   get overSince(): number {
     return this.#session.overSince
   }
-  /** True if this session may have an ephemeral node by which it excludes others. */
-  get mayOwnNodes(): boolean {
-    return !this.#requests.owned.isEmpty
-  }
 
   /** See `Session.withWaitLimit`. */
   withWaitLimit<T>(ms: number, submit: () => T): T {
@@ -219,11 +223,11 @@ export class Client implements ZnodeClient {
   }
 
   async create(path: string, data?: Data, options: CreateOptions = {}): Promise<Created> {
-    const create = (): Promise<Created> => createNode(this.#requests, this.#chroot, path, data, options)
+    const create = (): Promise<Created> => createNode(this.#requests, this.#chroot, path, data, options, this.#order)
     const ifMissing = checkIfMissing(options)
     const { signal } = this.#checked(options, 'create')
     if (!ifMissing) return create()
-    return createIfMissing(path, create, () => this.exists(path, signal === undefined ? {} : { signal }))
+    return this.#ifMissing.run(path, create, () => this.exists(path, signal === undefined ? {} : { signal }))
   }
 
   async delete(path: string, options: VersionOptions = {}): Promise<void> {
@@ -233,7 +237,12 @@ export class Client implements ZnodeClient {
       path: this.#chroot.absolute(path),
       version: checkVersion(this.#checked(options, 'version')),
     } as const
-    return this.#requests.ask(request, { path, signal: options.signal, write: true, read: () => undefined })
+    const { signal } = options
+    const send = (): Promise<void> => {
+      this.#ifMissing.beforeDelete(path)
+      return this.#requests.ask(request, { path, signal, write: true, read: () => undefined })
+    }
+    return this.#order.write([path], send, { signal })
   }
 
   async exists(path: string, options: ReadOptions = {}): Promise<Stat | null> {
@@ -296,7 +305,9 @@ export class Client implements ZnodeClient {
       data: checkData(data),
       version: checkVersion(this.#checked(options, 'version')),
     } as const
-    return this.#requests.ask(request, { path, signal: options.signal, write: true, read: statOf })
+    const { signal } = options
+    const send = () => this.#requests.ask(request, { path, signal, write: true, read: statOf })
+    return this.#order.write([path], send, { signal })
   }
 
   async getChildren(
@@ -339,21 +350,29 @@ export class Client implements ZnodeClient {
       acl: checkAcl(acl),
       version: checkVersion(this.#checked(options, 'version')),
     } as const
-    return this.#requests.ask(request, { path, signal: options.signal, write: true, read: statOf })
+    const { signal } = options
+    const send = () => this.#requests.ask(request, { path, signal, write: true, read: statOf })
+    return this.#order.write([path], send, { signal })
   }
 
   async multi(ops: readonly Op[], options: CallOptions = {}): Promise<readonly OpResult[]> {
-    const request = { kind: 'multi', ops: multiOps(ops, this.#chroot, this.#checkNames) } as const
+    const hasAdditions = this.#expectsAdditions || this.additions > 0
+    const request = { kind: 'multi', ops: multiOps(ops, this.#chroot, this.#checkNames, { hasAdditions }) } as const
     const paths = ops.map((op) => op.path)
-    return this.#requests.ask(request, {
-      signal: this.#signalOf(options),
-      write: true,
-      read: ({ results }) => multiResults(results, paths, this.#chroot),
-    })
+    const signal = this.#signalOf(options)
+    const send = (): Promise<readonly OpResult[]> => {
+      for (const { op, path } of ops) if (op === 'delete') this.#ifMissing.beforeDelete(path)
+      return this.#requests.ask(request, {
+        signal,
+        write: true,
+        read: ({ results }) => multiResults(results, paths, this.#chroot),
+      })
+    }
+    return this.#order.write(paths, send, { signal })
   }
 
   async multiRead(ops: readonly ReadOp[], options: CallOptions = {}): Promise<readonly ReadOpResult[]> {
-    const request = { kind: 'multiRead', ops: multiReadOps(ops, this.#chroot) } as const
+    const request = { kind: 'multiRead', ops: multiReadOps(ops, this.#chroot, this.#checkNames) } as const
     return this.#requests.ask(request, {
       signal: this.#signalOf(options),
       read: ({ results }) => multiReadResults(results),
@@ -369,7 +388,7 @@ export class Client implements ZnodeClient {
   async addAuth(scheme: string, auth: Uint8Array | string): Promise<void> {
     if (typeof scheme !== 'string' || scheme === '') throw refuse('scheme', 'must be a name')
     if (typeof auth !== 'string' && !isBytes(auth)) throw refuse('auth', 'must be a Uint8Array or a string')
-    const answered = this.#session.authenticate(scheme, typeof auth === 'string' ? utf8(auth) : auth)
+    const answered = this.#session.authenticate(scheme, typeof auth === 'string' ? utf8(auth) : copyArgument(auth))
     this.#gate?.credentialsAdded()
     return answered
   }

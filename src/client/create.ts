@@ -1,8 +1,10 @@
+import { swallow } from '../base/debug.ts'
 import { ERROR_CODES, hasCode, KeeperError } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import type { CreateOptions, Data, Stat } from './api.ts'
 import { checkFlag, refuse } from './arguments.ts'
 import type { Chroot } from './chroot.ts'
+import type { MissingParents } from './missing-parents.ts'
 import { failure, type Requests } from './requests.ts'
 import { createOp } from './transactions.ts'
 
@@ -22,35 +24,38 @@ export async function createNode(
   path: string,
   data: Data | undefined,
   options: CreateOptions,
+  order?: MissingParents,
 ): Promise<Created> {
   const request = createOp(path, data, options, chroot, 'create2')
   const parents = checkFlag(options.parents, 'parents')
+  const { signal } = options
   const ask = (): Promise<Created> =>
     requests.ask(request, {
       path,
-      signal: options.signal,
+      signal,
       write: true,
       read: (response) => ({ path: chroot.relative(response.path), stat: response.stat }),
       refused: (err) => {
         throw err === ERROR_CODES.NoNode ? noParent(path, chroot) : failure(err, path)
       },
     })
-  if (!parents) return ask()
-  const { signal } = options
-  for (;;) {
-    try {
-      return await ask()
-    } catch (error) {
-      const parent = parentOf(path)
-      // A client does not create the root of its own chroot.
-      if (!hasCode(error, 'NoNode') || parent === '/') throw error
-      await createNode(requests, chroot, parent, null, { parents, ...(signal === undefined ? {} : { signal }) }).catch(
-        (refusal: unknown) => {
-          if (!hasCode(refusal, 'NodeExists')) throw refusal
-        },
-      )
-    }
+  const parent = parentOf(path)
+  const withParents = async (): Promise<Created> => {
+    await createNode(requests, chroot, parent, null, { parents, ...(signal === undefined ? {} : { signal }) }).catch(
+      (refusal: unknown) => {
+        if (!hasCode(refusal, 'NodeExists')) throw refusal
+      },
+    )
+    return ask().catch(unlessNoNode)
   }
+  const unlessNoNode = (error: unknown): Promise<Created> => {
+    if (!hasCode(error, 'NoNode')) throw error
+    return withParents()
+  }
+  // A client does not create the root of its own chroot.
+  const mayLackParents = parents && parent !== '/'
+  if (order === undefined) return mayLackParents ? ask().catch(unlessNoNode) : ask()
+  return order.write([path], ask, { signal, withParents: mayLackParents ? withParents : undefined })
 }
 
 /** Returns the option `ifMissing`. Throws BadArguments if it is combined with a sequential mode. */
@@ -61,21 +66,38 @@ export function checkIfMissing(options: CreateOptions | null): boolean {
   return ifMissing
 }
 
-/** Creates the node, or resolves with the stat of the one that exists already. */
-export async function createIfMissing(
-  path: string,
-  create: () => Promise<Created>,
-  exists: () => Promise<Stat | null>,
-): Promise<Created> {
-  for (;;) {
+/** The pending calls of `create` with `ifMissing` in one session. */
+export class CreatesIfMissing {
+  /** For each path, the functions with which its calls read the node ahead of a deletion. */
+  readonly #readers = new Map<string, Set<() => void>>()
+
+  /** Creates the node, or resolves with the stat of the one that exists already. */
+  async run(path: string, create: () => Promise<Created>, exists: () => Promise<Stat | null>): Promise<Created> {
+    const beforeDeletions: Promise<Stat | null>[] = []
+    // If such a read fails, the one below reports the error.
+    const read = (): void => void beforeDeletions.push(exists().catch(swallow(null)))
+    const readers = this.#readers.get(path) ?? new Set()
+    this.#readers.set(path, readers.add(read))
     try {
-      return await create()
-    } catch (error) {
-      if (!hasCode(error, 'NodeExists')) throw error
+      for (;;) {
+        try {
+          return await create()
+        } catch (error) {
+          if (!hasCode(error, 'NodeExists')) throw error
+        }
+        // There is no stat if another client has deleted the node in between. Then try again.
+        const stat = (await exists()) ?? (await Promise.all(beforeDeletions)).find((found) => found !== null)
+        if (stat !== undefined) return { path, stat }
+      }
+    } finally {
+      readers.delete(read)
+      if (readers.size === 0) this.#readers.delete(path)
     }
-    // The stat is null if another client has deleted the node in between. Then try again.
-    const stat = await exists()
-    if (stat !== null) return { path, stat }
+  }
+
+  /** Call this before a deletion is sent, so that an earlier call does not create the node again. */
+  beforeDelete(path: string): void {
+    for (const read of this.#readers.get(path) ?? []) read()
   }
 }
 

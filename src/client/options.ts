@@ -1,6 +1,6 @@
 import type { SessionId } from '../base/ids.ts'
 import type { Request } from '../jute/protocol.ts'
-import type { Op } from './api.ts'
+import type { Op, ReadOp } from './api.ts'
 import type { Requeue } from './before-close.ts'
 import type { PendingCall } from './call.ts'
 import type { Client } from './client.ts'
@@ -8,10 +8,10 @@ import type { Clock } from './clock.ts'
 import type { KeyAuth } from './key-auth.ts'
 import type { MakeOfflineReads } from './offline-reads.ts'
 
-/** Warns about unknown keys in the options of a call, or in the operation at `path` of a `multi`. */
+/** Refuses unknown keys in the options of a call, or in the operation at `path` of a `multi`. */
 export interface CheckNames {
   options(options: object, kind: OptionsKind): void
-  op(op: Op, path: string): void
+  op(op: Op | ReadOp, path: string): void
 }
 
 /** Selects the table of known options in call-options.ts. */
@@ -82,7 +82,7 @@ export interface ClientOptions {
    */
   readonly keyAuth?: KeyAuth
   /**
-   * Without it, unknown options cause no warning. It is injected because only the library itself
+   * Without it, unknown options are not refused. It is injected because only the library itself
    * calls the clients in a replica's Web Worker.
    */
   readonly checkNames?: CheckNames

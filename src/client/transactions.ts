@@ -1,4 +1,5 @@
 import { ERROR_CODES, errorName, KeeperError } from '../base/errors.ts'
+import { LAST_CHANGE, type LastChangeCheck } from '../base/last-change.ts'
 import type { MultiOp, MultiReadOp, MultiResult } from '../jute/multi.ts'
 import { CREATE_FLAGS } from '../jute/opcodes.ts'
 import type { CreateMode, CreateOptions, Data, Op, OpResult, ReadOp, ReadOpResult } from './api.ts'
@@ -54,7 +55,12 @@ export function checkDeletePath(path: unknown): asserts path is string {
  * Builds the operations of a `multi` request. Throws BadArguments for malformed operations. An
  * operation on `/` is sent, and the server decides whether it is allowed.
  */
-export function multiOps(ops: readonly Op[], chroot: Chroot, checkNames?: CheckNames): MultiOp[] {
+export function multiOps(
+  ops: readonly Op[],
+  chroot: Chroot,
+  checkNames?: CheckNames,
+  { hasAdditions = false } = {},
+): MultiOp[] {
   if (!Array.isArray(ops)) throw refuse('ops', 'must be an array')
   return (ops as readonly Op[]).map((op, i) => {
     if (typeof op !== 'object' || op === null) throw refuse(`ops[${i}]`, 'must be an object with op and path')
@@ -70,21 +76,26 @@ export function multiOps(ops: readonly Op[], chroot: Chroot, checkNames?: CheckN
       case 'setData':
         return { kind: 'setData', ...target(op), data: checkData(op.data, `${at}data`) }
       case 'delete':
-      case 'check':
-        return { kind: op.op, ...target(op) }
+        return { kind: 'delete', ...target(op) }
+      case 'check': {
+        const { path, version } = target(op)
+        const mzxid = hasAdditions ? (op as LastChangeCheck)[LAST_CHANGE] : undefined
+        return mzxid === undefined ? { kind: 'check', path, version } : { kind: 'checkZxid', path, mzxid }
+      }
       default:
         throw refuse(`${at}op`, `cannot be used in a multi: ${String((op as { op: unknown }).op)}`)
     }
   })
 }
 
-export function multiReadOps(ops: readonly ReadOp[], chroot: Chroot): MultiReadOp[] {
+export function multiReadOps(ops: readonly ReadOp[], chroot: Chroot, checkNames?: CheckNames): MultiReadOp[] {
   if (!Array.isArray(ops)) throw refuse('ops', 'must be an array')
   return (ops as readonly ReadOp[]).map((op, i) => {
     if (typeof op !== 'object' || op === null) throw refuse(`ops[${i}]`, 'must be an object with op and path')
     if (op.op !== 'getData' && op.op !== 'getChildren') {
       throw refuse(`ops[${i}].op`, `cannot be used in a multiRead: ${String((op as { op: unknown }).op)}`)
     }
+    checkNames?.op(op, `ops[${i}]`)
     checkPath(op.path, `ops[${i}].path`)
     return { kind: op.op, path: chroot.absolute(op.path), watch: false }
   })

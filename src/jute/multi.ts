@@ -9,7 +9,7 @@ import { statCodec, stringsCodec } from './records.ts'
 import { readSimple, type SimpleRecords, type SimpleRequest, simpleKind, writeSimple } from './requests.ts'
 import type { Writer } from './writer.ts'
 
-const WRITES = ['create', 'create2', 'createContainer', 'createTTL', 'delete', 'setData', 'check'] as const
+const WRITES = ['create', 'create2', 'createContainer', 'createTTL', 'delete', 'setData', 'check', 'checkZxid'] as const
 const READS = ['getData', 'getChildren'] as const
 
 export type MultiOp = SimpleRequest<(typeof WRITES)[number]>

@@ -33,11 +33,11 @@ export const OPCODES = {
   closeSession: -11,
   error: -1,
   /**
-   * These two are Tabkeeper's extensions. They are sent only over a connection that has negotiated
-   * them.
+   * These are Tabkeeper's extensions. They are sent only to a server that has negotiated them.
    */
   acknowledge: 1001,
   resumeWatches: 1002,
+  checkZxid: 1003,
 } as const
 
 /**

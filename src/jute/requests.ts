@@ -47,6 +47,8 @@ export interface MultiRecords {
   readonly delete: Versioned
   readonly setData: SetData
   readonly check: Versioned
+  /** Tabkeeper's extension: like `check`, for the zxid of the node's last change. */
+  readonly checkZxid: PathOnly & { readonly mzxid: number }
 }
 
 /** Operations that a `multiRead` may hold. */
@@ -137,6 +139,7 @@ const CODECS = kinds<SimpleRequest>({
   ping: {},
   getChildren2: watched,
   check: versioned,
+  checkZxid: { path: text, mzxid: long },
   reconfig: { joiningServers: string, leavingServers: string, newMembers: string, curConfigId: bigLong },
   checkWatches: typedPath,
   removeWatches: typedPath,

@@ -130,7 +130,9 @@ function openerOf(key: string, { invitation, group, ...options }: Options, lates
  * children and opens nothing. After `Keeper.forget` in any tab, its hooks return their initial state.
  */
 export function KeeperProvider(props: KeeperProviderProps): ReactElement {
-  const { children, throwOnError = false, keeper, ...options } = props
+  const { children, throwOnError = false, keeper, ...others } = props
+  // Build tools add attributes such as `data-component` to every JSX element.
+  const options: Options = Object.fromEntries(Object.entries(others).filter(([name]) => !name.includes('-')))
   const latest = useRef<Options>(options)
   const key = keeper === undefined ? optionKey(options) : `given #${idOf(keeper)}`
   const generation = useGeneration(key)

@@ -1,4 +1,5 @@
 import type { AnyTasks, TaskMap, TaskQueue } from '../index.ts'
+import { checkOptions } from '../stores/arguments.ts'
 import { followJob, type JobStatus, type JobStoreOptions, NO_JOB } from '../stores/job.ts'
 import { nameOf } from '../stores/queue.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
@@ -28,6 +29,7 @@ export function useJob<Out>(
   id: string | null,
   options: UseJobOptions = {},
 ): JobStatus<Out> {
+  checkOptions(options, ['results'])
   const { results = true } = options
   const queue = nameOf(given) ?? ''
   const wanted = given === null ? null : id

@@ -1,3 +1,4 @@
+import { checkOptions } from '../stores/arguments.ts'
 import { checkFormat, type FormatOptions } from '../stores/format.ts'
 import { followMembers, type Members, NO_MEMBERS } from '../stores/members.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
@@ -13,6 +14,6 @@ export function useMembers(group: string | null, options: FormatOptions<'bytes'>
 /** Returns the members of a group, with their data parsed as JSON. */
 export function useMembers<T = unknown>(group: string | null, options?: FormatOptions<'json'>): Members<T>
 export function useMembers(group: string | null, options: FormatOptions = {}): Members<unknown> {
-  const as = checkFormat(options)
+  const as = checkFormat(checkOptions(options, ['as']))
   return useFollowed(sharedSources, ['members', as], group, NO_MEMBERS, followMembers(as))
 }

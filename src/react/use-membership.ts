@@ -1,8 +1,10 @@
 // A *source* is an external store: it runs a function while a component uses it, and that function
 // publishes new state with `show`. Here that function is `follow`. The *scope* is the provider's
 // React context, which leads to the keeper, this page's connection to the ensemble.
+
 import { useEffect } from 'react'
 import type { Group, Membership } from '../index.ts'
+import { checkOptions } from '../stores/arguments.ts'
 import { checkFormat, encode, type Format, type FormatOptions } from '../stores/format.ts'
 import { isSameBytes } from '../stores/keep-equal.ts'
 import { acrossSessions, hasCode } from '../stores/reading.ts'
@@ -15,6 +17,10 @@ export interface OwnMembership extends Standing {
   /** The id of this member, or null until it has joined. */
   readonly id: string | null
 }
+
+/** Keeps NaN apart from null, so that a change to it is refused. */
+const withNumbers = (_: string, part: unknown): unknown =>
+  typeof part === 'number' && !Number.isFinite(part) ? [String(part)] : part
 
 const ABSENT: OwnMembership = Object.freeze({ id: null, isPending: true, error: null })
 
@@ -109,13 +115,13 @@ class MembershipSource extends Source<OwnMembership> {
 export function useMembership(group: string | null, data?: unknown, options: MembershipOptions = {}): OwnMembership {
   const scope = useScope()
   const sources = useOwnSources()
-  const as = checkFormat(options)
+  const as = checkFormat(checkOptions(options, ['as', 'id']))
   const { id } = options
   const key = group === null ? null : JSON.stringify(['membership', scope.key, as, group, id])
   const make = () => new MembershipSource(scope, group ?? '', id, as, data)
   const state = useSource(sources, key, make, ABSENT, scope)
   // Compare JSON data by content, because a component may create a new object in every render.
-  const text = as === 'json' ? JSON.stringify(data) : data
+  const text = as === 'json' ? JSON.stringify(data, withNumbers) : data
   // biome-ignore lint/correctness/useExhaustiveDependencies: equal data need not be written again
   useEffect(() => {
     if (key !== null) (sources.find(key) as MembershipSource | undefined)?.setData(data)

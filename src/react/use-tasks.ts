@@ -1,4 +1,5 @@
 import type { AnyTasks, TaskMap, TaskQuery, TaskQueue } from '../index.ts'
+import { checkOptions } from '../stores/arguments.ts'
 import { nameOf } from '../stores/queue.ts'
 import { followTasks, NO_TASKS, TASKS_LIMIT, type Tasks } from '../stores/tasks.ts'
 import { optionKey } from './option-key.ts'
@@ -15,7 +16,7 @@ export function useTasks<M extends TaskMap<M> = AnyTasks>(
   queue: string | TaskQueue<M> | null,
   query: Omit<TaskQuery, 'signal'> = {},
 ): Tasks {
-  const { limit = TASKS_LIMIT } = query
+  const { limit = TASKS_LIMIT } = checkOptions(query, ['state', 'name', 'group', 'order', 'limit'])
   const kind = ['tasks', optionKey({ ...query, limit: String(limit) })]
   return useFollowed(sharedSources, kind, nameOf(queue), NO_TASKS, followTasks(query))
 }

@@ -1,3 +1,4 @@
+import { checkOptions } from '../stores/arguments.ts'
 import { checkFormat, decodeOrNothing, type FormatOptions } from '../stores/format.ts'
 import { keepEqual } from '../stores/keep-equal.ts'
 import type { Standing } from '../stores/source.ts'
@@ -34,7 +35,7 @@ export function useValues(path: string | null, options: FormatOptions<'bytes'>):
 /** Returns the children of the node at `path`, with their values parsed as JSON. */
 export function useValues<T = unknown>(path: string | null, options?: FormatOptions<'json'>): Values<T>
 export function useValues(path: string | null, options: FormatOptions = {}): Values<unknown> {
-  const as = checkFormat(options)
+  const as = checkFormat(checkOptions(options, ['as']))
   const none: Values<unknown> = NONE
   // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
   // open, and aborts it when no component needs it. The callback publishes new state with `show`.

@@ -1,4 +1,5 @@
 // The hooks that make a page work: as a task worker, as a server for guests, or as a guest.
+
 import { useEffect, useRef } from 'react'
 import { wait } from '../base/wait.ts'
 import {
@@ -16,6 +17,7 @@ import {
   type WorkForOptions,
   workFor,
 } from '../index.ts'
+import { badArgument } from '../stores/arguments.ts'
 import { keepEqual } from '../stores/keep-equal.ts'
 import { nameOf, queueOf } from '../stores/queue.ts'
 import { acrossSessions } from '../stores/reading.ts'
@@ -89,6 +91,7 @@ export function useWorker<M extends TaskMap<M> = AnyTasks>(
   handlers: Handlers<NoInfer<M>> | HandlerModule,
   options: Omit<WorkerOptions, 'signal'> = {},
 ): WorkerStatus {
+  refuseSignal(options)
   const stable = useHandlers(handlers)
   return useFollowed(
     useOwnSources(),
@@ -127,12 +130,14 @@ export function useServeGuests<M extends TaskMap<M> = AnyTasks>(
   queue: string | TaskQueue<M> | null,
   options: Omit<ServeGuestsOptions<GuestResultOf<NoInfer<M>>>, 'signal'> = {},
 ): ServedGuests {
+  refuseSignal(options)
   const latest = useLatest(options)
-  const kind = [optionKey(options), typeof queue]
+  const kind = [optionKey(options), typeof queue, typeof options.check]
   return useFollowed(useOwnSources(), kind, nameOf(queue), NO_GUESTS, async (keeper, name, show, signal) => {
     const tasks = queueOf(keeper, queue)
-    const check: typeof options.check = (result) => latest.current.check === undefined || latest.current.check(result)
-    const { ended } = await acrossSessions(keeper, signal, () => tasks.serveGuests({ ...options, check, signal }))
+    const check: typeof options.check = (result) => latest.current.check?.(result) ?? false
+    const checked = options.check === undefined ? options : { ...options, check }
+    const { ended } = await acrossSessions(keeper, signal, () => tasks.serveGuests({ ...checked, signal }))
     const list = async (): Promise<void> => {
       for (let shown = {}; !signal.aborted; ) {
         const [guests, links] = await acrossSessions(keeper, signal, () =>
@@ -177,6 +182,7 @@ export function useWorkFor<M extends TaskMap<M> = AnyTasks>(
   handlers: Handlers<NoInfer<M>> | HandlerModule,
   options: Omit<WorkForOptions, 'signal'> = {},
 ): GuestStatus {
+  refuseSignal(options)
   const stable = useHandlers(handlers)
   const latest = useLatest(options)
   const make = () =>
@@ -194,4 +200,13 @@ export function useWorkFor<M extends TaskMap<M> = AnyTasks>(
     })
   const key = link === null ? null : JSON.stringify([link, stable.key, optionKey(options)])
   return useSource(useOwnSources(), key, make, NO_GUEST, { throwOnError: false })
+}
+
+/** A hook passes a signal of its own, which would silently replace the application's. */
+function refuseSignal(options: object): void {
+  if (!('signal' in options) || options.signal === undefined) return
+  throw badArgument(
+    'signal',
+    'signal is not an option of a hook: unmount the component, or pass null as the first argument',
+  )
 }

@@ -1,8 +1,10 @@
 // Adds a keeper's items to a plain queue in the order of its calls, also across sessions. A write
 // may have to be retried, and a later item must not overtake it then. So one transaction per queue
 // is in flight at a time. Concurrent calls on separate PlainQueue objects share one.
+
 import { hasCode } from '../base/errors.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
+import { scopeOf } from '../client/scope.ts'
 import { refusalOfWrite } from '../client/waiting-calls.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import type { RecipeContext } from './context.ts'
@@ -34,9 +36,9 @@ interface Backlog {
   batches: number
 }
 
-const backlogs = new WeakMap<RecipeContext, Map<string, Backlog>>()
+const backlogsByQueue = (): Map<string, Backlog> => new Map()
 
-/** Applies `create` exactly once, after the earlier items of this context in the node `queue`. */
+/** Applies `create` exactly once, after the earlier items of this keeper in the node `queue`. */
 export function addInOrder(
   context: RecipeContext,
   queue: string,
@@ -51,9 +53,9 @@ export function addInOrder(
 
 /** Returns the batch that this writer's next item joins, and schedules it if it is new. */
 function nextBatch(context: RecipeContext, queue: string, writer: ExactlyOnceWriter): Batch {
-  const queues = backlogs.get(context) ?? new Map<string, Backlog>()
+  const queues = scopeOf(context.client).keeper.part(backlogsByQueue)
   const backlog = queues.get(queue) ?? { mutex: new AsyncMutex(context.readsOffline), open: null, batches: 0 }
-  backlogs.set(context, queues.set(queue, backlog))
+  queues.set(queue, backlog)
   const { open } = backlog
   if (open !== null && open.size < BATCH_MAX && !open.has(writer)) return open
   const batch: Batch = new Map()

@@ -1,44 +1,73 @@
-// Keeps one session's calls on one node in order, whichever recipe objects they were made on. A
-// session already orders its requests, but a call that takes several of them can be overtaken.
+// Keeps one keeper's calls on one node in order, whichever objects they were made on, and across its
+// sessions. A session orders its requests, but a call that takes several of them can be overtaken.
+import { abortError, unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
+import { scopeOf } from '../client/scope.ts'
+import type { CallKind } from '../client/waiting-calls.ts'
+import { inKnownSession, unlessRefused } from './after-stop.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import type { RecipeContext } from './context.ts'
 
-/** For each session and path with pending calls, their mutex and their number. */
-const pending = new WeakMap<ZnodeClient, Map<string, { readonly mutex: AsyncMutex; calls: number }>>()
+/** For each path with pending calls, their mutex and their number. */
+const turnsByPath = (): Map<string, { readonly mutex: AsyncMutex; calls: number }> => new Map()
 
-/** Runs one session's steps on one path one at a time, like `AsyncMutex.run`. */
+/** Runs one keeper's steps on one path one at a time, like `AsyncMutex.run`. */
 export async function inTurn<T>(
   { client, readsOffline }: Pick<RecipeContext, 'client' | 'readsOffline'>,
   path: string,
   step: () => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  const paths = pending.get(client) ?? new Map()
-  pending.set(client, paths)
+  const paths = scopeOf(client).keeper.part(turnsByPath)
   const turns = paths.get(path) ?? { mutex: new AsyncMutex(readsOffline), calls: 0 }
   paths.set(path, turns)
   turns.calls++
-  try {
-    return await turns.mutex.run(step, signal)
-  } finally {
-    if (--turns.calls === 0) paths.delete(path)
-  }
+  // A call that is aborted rejects immediately, but keeps its turn until its step has ended.
+  const start = (): Promise<T> => (signal?.aborted ? Promise.reject(abortError(signal)) : step())
+  const done = turns.mutex.run(start).finally(() => --turns.calls === 0 && paths.delete(path))
+  return unlessAborted(done, signal)
 }
 
 /**
  * Like `inTurn`, but starts the step synchronously if no other is pending. Its first request then
  * precedes whatever the program calls next, such as `keeper.close()`.
  */
-export function startInTurn<T>(context: RecipeContext, path: string, step: () => Promise<T>): Promise<T> {
-  const started = pending.get(context.client)?.has(path) === true ? null : step()
-  return inTurn(context, path, () => started ?? step())
+export function startInTurn<T>(
+  context: RecipeContext,
+  path: string,
+  step: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  if (signal?.aborted || scopeOf(context.client).keeper.part(turnsByPath).has(path))
+    return inTurn(context, path, step, signal)
+  const started = step()
+  return unlessAborted(
+    inTurn(context, path, () => started),
+    signal,
+  )
 }
 
 /**
- * For each session and lock queue with pending requests: resolves when all of them have settled.
+ * Runs a write of the application that takes several requests, after the keeper's earlier writes to
+ * `path`. Call this synchronously, with arguments that are already copied. It rejects like
+ * `inKnownSession`.
  */
-const requested = new WeakMap<ZnodeClient, Map<string, Promise<unknown>>>()
+export function writeInOrder<T>(
+  context: RecipeContext,
+  path: string,
+  write: () => Promise<T>,
+  { kind = 'write', signal }: { readonly kind?: CallKind; readonly signal?: AbortSignal | undefined } = {},
+): Promise<T> {
+  return inKnownSession(
+    context,
+    kind,
+    () => startInTurn(context, path, unlessRefused(context, write, kind), signal),
+    signal,
+  )
+}
+
+/** For each lock queue with pending requests: resolves when all of them have settled. */
+const requestsByQueue = (): Map<string, Promise<unknown>> => new Map()
 
 /**
  * Registers a request for a shared lock or permits. `earlier` resolves when the session's earlier
@@ -48,13 +77,13 @@ export function placeInLine(
   client: ZnodeClient,
   queue: string,
 ): { readonly earlier: Promise<unknown> | undefined } & Disposable {
-  const queues = requested.get(client) ?? new Map<string, Promise<unknown>>()
+  const queues = scopeOf(client).part(requestsByQueue)
   const earlier = queues.get(queue)
   let settle = (): void => undefined
   const settled = new Promise<void>((resolve) => {
     settle = () => resolve(earlier?.then(() => undefined))
   })
-  requested.set(client, queues.set(queue, settled))
+  queues.set(queue, settled)
   void settled.then(() => queues.get(queue) === settled && queues.delete(queue))
   return { earlier, [Symbol.dispose]: settle }
 }

@@ -31,7 +31,7 @@ export class Counter extends Opaque {
   /** @internal */
   constructor(context: RecipeContext, name: string, root: string = COUNTERS_ROOT) {
     super()
-    this.#cell = new Cell(context, name, root)
+    this.#cell = new Cell(context, name, root, root === IDS_ROOT ? 'none' : 'fence')
   }
 
   /**

@@ -2,6 +2,7 @@ import { textOrEmpty } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
+import { scopeOf } from '../client/scope.ts'
 import type { CallKind } from '../client/waiting-calls.ts'
 import { unlessRefused } from './after-stop.ts'
 import { AsyncMutex } from './async-mutex.ts'
@@ -12,10 +13,10 @@ import { rethrowAsUncertain, settleOutcome, untilAnswered } from './retry.ts'
 const MARKS_ROOT = '/tk/marks'
 
 /**
- * The unused marks of each session. They are reused, so that a session has only as many marks as it
+ * The unused marks of a session. They are reused, so that a session has only as many marks as it
  * has concurrent writes.
  */
-const idle = new WeakMap<ZnodeClient, Mark[]>()
+const idleMarks = (): Mark[] => []
 
 /**
  * Applies each write exactly once, even if its reply is lost. Each write is a `multi` that also
@@ -47,8 +48,7 @@ export class ExactlyOnceWriter {
   commit(ops: readonly Op[], signal?: AbortSignal): Promise<Zxid> {
     const write = async (): Promise<Zxid> => {
       const { client, random } = this.#context
-      const marks = idle.get(client) ?? []
-      idle.set(client, marks)
+      const marks = scopeOf(client).part(idleMarks)
       const mark = marks.pop() ?? new Mark(client, `${MARKS_ROOT}/${nonce(random)}`)
       try {
         return await mark.commit(ops, signal)

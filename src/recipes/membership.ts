@@ -1,8 +1,9 @@
 // Imported helpers: `NamedEphemeral` is an ephemeral node with a chosen name, which one session's
-// users share by reference counting. `writeOwn` writes a node only if this session owns it.
+// users share by reference counting. `OwnData` holds the data that such a node should have.
 // `acrossSessions` runs a function, and runs it again in the next session if its session expires.
 // `untilAnswered` retries a step after a lost connection. A `WrongNames` table lists the valid
 // options, each with wrong names for a "did you mean" warning.
+
 import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
@@ -14,9 +15,10 @@ import { acrossSessions, eventsAcrossSessions, untilSessionEnds } from './across
 import { inKnownSession, repeatable } from './after-stop.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
 import { nonce, type RecipeContext } from './context.ts'
-import { NamedEphemeral, writeOwn } from './named-ephemeral.ts'
+import { NamedEphemeral, updateOwn } from './named-ephemeral.ts'
 import { fromNodeName, toNodeName } from './node-name.ts'
 import { childrenOf, dataOrNull } from './nodes.ts'
+import { OwnData } from './own-data.ts'
 import { untilAnswered } from './retry.ts'
 import { WakeSignal } from './wake-signal.ts'
 
@@ -28,6 +30,7 @@ const JOIN_OPTIONS: WrongNames<{ id?: string }> = { id: 'name memberId' }
 interface Place {
   readonly id: string
   readonly path: string
+  readonly own: OwnData
   readonly nodeOf: (client: ZnodeClient) => NamedEphemeral
 }
 
@@ -54,7 +57,7 @@ export interface Membership extends AsyncDisposable {
   /** The member's id. */
   readonly id: string
   /**
-   * Replaces the member's data.
+   * Replaces the member's data. The latest call wins, so calls need not be awaited one by one.
    *
    * @throws `KeeperError` with `NoNode` after `leave`, or if another client has deleted the
    * member's node.
@@ -102,14 +105,22 @@ export class Group extends Opaque {
     const path = `${this.#path}/${toNodeName('id', id)}`
     const isExclusive = options.id !== undefined
     const nodeOf = (client: ZnodeClient) => new NamedEphemeral(client, path, { parentMode: 'container', isExclusive })
-    return inKnownSession(this.#context, 'other', () => this.#join({ id, path, nodeOf }, data))
+    const own = OwnData.use(this.#context.client, path)
+    try {
+      return await own.set(data, () =>
+        inKnownSession(this.#context, 'other', () => this.#join({ id, path, own, nodeOf })),
+      )
+    } catch (error) {
+      own.release()
+      throw error
+    }
   }
 
-  async #join(place: Place, data: Data): Promise<Membership> {
+  async #join(place: Place): Promise<Membership> {
     const { id, path } = place
     const { client } = this.#context
     const node = place.nodeOf(client)
-    const isCreated = await node.create(data).catch((error: unknown) => {
+    const isCreated = await node.create(place.own).catch((error: unknown) => {
       // Not awaited: there may be no connection.
       node.release().catch(swallow())
       throw error
@@ -118,15 +129,14 @@ export class Group extends Opaque {
       await node.release()
       throw new KeeperError('NodeExists', `another session has the id ${id}: ${path}`, { path })
     }
-    return this.#keep(place, data, node, client)
+    return this.#keep(place, node, client)
   }
 
   /**
    * Returns the Membership for a node that was just created, and recreates the node in each later
    * session.
    */
-  #keep({ id, path, nodeOf }: Place, data: Data, firstNode: NamedEphemeral, firstClient: ZnodeClient): Membership {
-    let current = data
+  #keep({ id, path, own, nodeOf }: Place, firstNode: NamedEphemeral, firstClient: ZnodeClient): Membership {
     let node = firstNode
     /** The client in whose session the node was created last. */
     let createdBy = firstClient
@@ -137,7 +147,7 @@ export class Group extends Opaque {
     const stay = async ({ client }: RecipeContext): Promise<void> => {
       if (client !== createdBy) {
         node = nodeOf(client)
-        await node.createWhenFree(() => current, stop.signal)
+        await node.createWhenFree(own, stop.signal)
         createdBy = client
       }
       await untilSessionEnds(client, stop.signal)
@@ -149,15 +159,13 @@ export class Group extends Opaque {
     const update = async (next: Data): Promise<void> => {
       if (failure !== null) throw failure
       if (stop.signal.aborted) throw new KeeperError('NoNode', undefined, { path })
-      current = next
-      await acrossSessions(this.#context, async ({ client }) => {
-        // In a new session, `stay` may not have created the node yet. That is no error, because it
-        // will create the node with the new data (`current`).
-        const isOurs = await writeOwn(client, path, next, stop.signal)
-        if (!isOurs && createdBy === client) throw new KeeperError('NoNode', undefined, { path })
+      await own.set(next, async (content) => {
+        const isOurs = await updateOwn(this.#context, { path, own }, content, stop.signal)
+        if (!isOurs) throw new KeeperError('NoNode', undefined, { path })
       })
     }
     const leave = (): Promise<void> => {
+      if (!stop.signal.aborted) own.release()
       stop.abort()
       return node.release()
     }

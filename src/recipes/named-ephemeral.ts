@@ -1,6 +1,7 @@
 // Imported helpers: `untilAnswered` retries a step after a lost connection. `settleOutcome` is a
 // `sync`, after which reads show all earlier writes. `ensureNode` creates a node and its ancestors
 // if they are missing.
+
 import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { NO_SESSION } from '../base/ids.ts'
@@ -8,10 +9,14 @@ import { parentOf } from '../base/paths.ts'
 import type { CreateMode, Data, ZnodeClient } from '../client/api.ts'
 import { warn } from '../client/known-options.ts'
 import { ownedNodes } from '../client/owned-nodes.ts'
+import { scopeOf } from '../client/scope.ts'
+import { acrossSessions } from './across-sessions.ts'
 import { noteReleased } from './after-stop.ts'
 import { AsyncMutex } from './async-mutex.ts'
+import type { RecipeContext } from './context.ts'
 import { untilGone } from './node-change.ts'
 import { dataOrNull, ensureNode } from './nodes.ts'
+import type { Content, OwnData } from './own-data.ts'
 import { sessionIsOver, settleOutcome, untilAnswered } from './retry.ts'
 
 /** The state that all NamedEphemeral objects of one session and path share. */
@@ -20,8 +25,10 @@ interface Shared {
   users: number
   /** How many of them are exclusive. */
   exclusiveUsers: number
-  /** Serializes the creation and the release of the node. */
+  /** Serializes the creation, the writes and the release of the node. */
   readonly mutex: AsyncMutex
+  /** The `serial` of the data that was written last. Null until the node has been created. */
+  written: number | null
 }
 
 interface NodeTerms {
@@ -31,12 +38,11 @@ interface NodeTerms {
   readonly isExclusive: boolean
 }
 
-const sharedNodes = new WeakMap<ZnodeClient, Map<string, Shared>>()
+const sharedByPath = (): Map<string, Shared> => new Map()
 
 function sharedAt(client: ZnodeClient, path: string): Shared {
-  const paths = sharedNodes.get(client) ?? new Map<string, Shared>()
-  sharedNodes.set(client, paths)
-  const shared = paths.get(path) ?? { users: 0, exclusiveUsers: 0, mutex: new AsyncMutex() }
+  const paths = scopeOf(client).part(sharedByPath)
+  const shared = paths.get(path) ?? { users: 0, exclusiveUsers: 0, mutex: new AsyncMutex(), written: null }
   paths.set(path, shared)
   return shared
 }
@@ -47,7 +53,7 @@ function sharedAt(client: ZnodeClient, path: string): Shared {
  * never changed or deleted.
  *
  * Objects of one session with the same path share the node by reference counting. The node has the
- * data that was written last, and is deleted when the last object releases it. So if a UI component
+ * data of the latest call, and is deleted when the last object releases it. So if a UI component
  * leaves and immediately rejoins, the node exists afterwards, whichever of the two calls runs
  * first.
  */
@@ -72,13 +78,14 @@ export class NamedEphemeral {
   }
 
   /**
-   * Creates the node. Resolves with false if another session has a node at this path. Always call
-   * `release` afterwards: even if this rejects, the node may have been created.
+   * Creates the node with the latest data. Resolves with false if another session has a node at this
+   * path. Always call `release` afterwards: even if this rejects, the node may have been created.
    */
-  create(data: Data, signal?: AbortSignal): Promise<boolean> {
+  create(own: OwnData, signal?: AbortSignal): Promise<boolean> {
     const client = this.#client
     this.#isUncertain = true
     return this.#shared.mutex.run(async () => {
+      const { data, serial } = own.latest
       for (;;) {
         try {
           const create = (call: { readonly signal?: AbortSignal }) =>
@@ -103,27 +110,21 @@ export class NamedEphemeral {
         if (owner !== null && (await writeOwn(client, this.#path, data, signal))) break
       }
       this.#isUncertain = false
+      this.#shared.written = serial
       if (this.#isExclusive) ownedNodes.get(client)?.claim(this.#path)
       return true
     }, signal)
   }
 
   /**
-   * Waits until the path is free, and then creates the node with the latest result of `data()`. It
-   * warns if a persistent node blocks the path, because no session's end will delete that node.
+   * Waits until the path is free, and then creates the node with the latest data. It warns if a
+   * persistent node blocks the path, because no session's end will delete that node.
    */
-  async createWhenFree(data: () => Data, signal: AbortSignal): Promise<void> {
-    let written = data()
-    while (!(await this.create(written, signal))) {
+  async createWhenFree(own: OwnData, signal: AbortSignal): Promise<void> {
+    while (!(await this.create(own, signal))) {
       if ((await this.#owner(signal)) === NO_SESSION)
         warn(`${this.#path} is a persistent node: this page waits until a client deletes it`)
       await untilGone(this.#client, this.#path, signal)
-      written = data()
-    }
-    // The data may have changed while the node was being created.
-    while (written !== data()) {
-      written = data()
-      await writeOwn(this.#client, this.#path, written, signal)
     }
   }
 
@@ -145,7 +146,8 @@ export class NamedEphemeral {
       if (this.#shared.users > 0) return
       if (this.#isUncertain) await settleOutcome(this.#client, this.#path).catch(swallow())
       await deleteOwn(this.#client, this.#path)
-      if (this.#shared.users === 0) sharedNodes.get(this.#client)?.delete(this.#path)
+      this.#shared.written = null
+      if (this.#shared.users === 0) scopeOf(this.#client).part(sharedByPath).delete(this.#path)
     })
   }
 
@@ -181,10 +183,43 @@ async function deleteOwn(client: ZnodeClient, path: string): Promise<void> {
 }
 
 /**
+ * Resolves with true when the keeper's node at `path` has this content or a later one, or if the
+ * current session has yet to create the node, which then gets the latest data. Resolves with false
+ * if another client has deleted the node. `signal` aborts only the wait for the next session.
+ */
+export function updateOwn(
+  context: RecipeContext,
+  { path, own }: { readonly path: string; readonly own: OwnData },
+  { serial }: Content,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const write = async (client: ZnodeClient, shared: Shared): Promise<boolean> => {
+    if (shared.written === null || shared.written >= serial) return true
+    const { latest } = own
+    if (!(await writeOwn(client, path, latest.data))) {
+      // The node may have ended with its session, which the replica can show before the client
+      // learns it. A `sync` then rejects, and the update continues in the next session.
+      await settleOutcome(client, path)
+      if (!(await writeOwn(client, path, latest.data))) return false
+    }
+    shared.written = latest.serial
+    return true
+  }
+  const inSession = async ({ client }: RecipeContext): Promise<boolean> => {
+    const shared = scopeOf(client).part(sharedByPath).get(path)
+    if (shared !== undefined) return shared.mutex.run(() => write(client, shared))
+    // There is nothing to write, but like any call, this waits until the session can answer.
+    await untilAnswered(client, (call) => client.exists(path, call), signal)
+    return true
+  }
+  return acrossSessions(context, inSession, signal)
+}
+
+/**
  * Writes the data if the node belongs to this session. Resolves with false if it does not, or is
  * missing.
  */
-export async function writeOwn(client: ZnodeClient, path: string, data: Data, signal?: AbortSignal): Promise<boolean> {
+async function writeOwn(client: ZnodeClient, path: string, data: Data, signal?: AbortSignal): Promise<boolean> {
   for (;;) {
     const found = await untilAnswered(client, (options) => dataOrNull(client, path, options), signal)
     if (found?.stat.ephemeralOwner !== client.sessionId) return false

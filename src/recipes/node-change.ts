@@ -1,5 +1,6 @@
 import { abortError } from '../client/abort.ts'
 import type { ReadOptions, ZnodeClient } from '../client/api.ts'
+import { scopeOf } from '../client/scope.ts'
 import { dataOrNull } from './nodes.ts'
 import { sessionEnd, untilAnswered } from './retry.ts'
 
@@ -22,16 +23,15 @@ export class WatchCallback {
  * prevents that, because a client registers the same callback only once per node. An event for an
  * earlier wait may wake the current one, which only costs a read.
  */
-const idle = new WeakMap<ZnodeClient, WatchCallback[]>()
+const idleCallbacks = (): WatchCallback[] => []
 
 /** Takes a callback from the pool for one wait. Return it with `returnCallback` afterwards. */
-export const takeCallback = (client: ZnodeClient): WatchCallback => idle.get(client)?.pop() ?? new WatchCallback()
+export const takeCallback = (client: ZnodeClient): WatchCallback =>
+  scopeOf(client).part(idleCallbacks).pop() ?? new WatchCallback()
 
 export function returnCallback(client: ZnodeClient, callback: WatchCallback): void {
   callback.wake = () => {}
-  const callbacks = idle.get(client)
-  if (callbacks === undefined) idle.set(client, [callback])
-  else callbacks.push(callback)
+  scopeOf(client).part(idleCallbacks).push(callback)
 }
 
 /**

@@ -2,6 +2,7 @@
 // reference counting; its `createWhenFree` waits until no other session has a node at the path.
 // `acrossSessions` runs a function, and runs it again in the next session if its session expires. A
 // keeper is the page's connection to the ensemble, which opens these sessions.
+
 import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
@@ -10,9 +11,10 @@ import { acrossSessions, pinSession } from './across-sessions.ts'
 import { inKnownSession } from './after-stop.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
 import type { RecipeContext } from './context.ts'
-import { NamedEphemeral, writeOwn } from './named-ephemeral.ts'
+import { NamedEphemeral, updateOwn } from './named-ephemeral.ts'
 import { untilChange } from './node-change.ts'
 import { dataOrNull } from './nodes.ts'
+import { OwnData } from './own-data.ts'
 
 /**
  * An ephemeral node that exists until `close`: each new session of the page creates it again. Get
@@ -28,7 +30,8 @@ export interface Presence extends AsyncDisposable {
   readonly signal: AbortSignal
   /**
    * Replaces the node's data, and resolves when it is written. If this session has no node at the
-   * moment, the call does not wait, and the node is later created with this data.
+   * moment, the call does not wait, and the node is later created with this data. The latest call
+   * wins, so calls need not be awaited one by one.
    */
   update(data: Data): Promise<void>
   /** Deletes the node, unless another `Presence` of this page still uses it. Idempotent. */
@@ -54,13 +57,20 @@ export async function keepPresent(
   { isExclusive = true }: { readonly isExclusive?: boolean } = {},
 ): Promise<Presence> {
   const { signal } = checkWait(options, SIGNAL)
-  return inKnownSession(context, 'other', () => maintain(context, path, data, { signal, isExclusive }), signal)
+  const own = OwnData.use(context.client, path)
+  const start = (): Promise<Presence> => maintain(context, path, own, { signal, isExclusive })
+  try {
+    return await own.set(data, () => inKnownSession(context, 'other', start, signal))
+  } catch (error) {
+    own.release()
+    throw error
+  }
 }
 
 async function maintain(
   context: RecipeContext,
   path: string,
-  data: Data,
+  own: OwnData,
   options: { readonly signal: AbortSignal | undefined; readonly isExclusive: boolean },
 ): Promise<Presence> {
   const stop = new AbortController()
@@ -68,7 +78,6 @@ async function maintain(
   options.signal?.addEventListener('abort', leave, { signal: stop.signal })
   if (options.signal?.aborted) leave()
   stop.signal.throwIfAborted()
-  let current = data
   // `session.client` is fixed to the session that is live now. A later session has another client.
   const session = pinSession(context)
   let node = new NamedEphemeral(session.client, path, options)
@@ -77,15 +86,15 @@ async function maintain(
   const keep = async ({ client }: RecipeContext): Promise<void> => {
     if (client !== session.client) {
       node = new NamedEphemeral(client, path, options)
-      await node.createWhenFree(() => current, stop.signal)
+      await node.createWhenFree(own, stop.signal)
     }
     while (!stop.signal.aborted) {
       await untilChange(client, async (watch) => (await dataOrNull(client, path, { watch })) !== null, stop.signal)
-      if (!(await node.isOurs(stop.signal))) await node.createWhenFree(() => current, stop.signal)
+      if (!(await node.isOurs(stop.signal))) await node.createWhenFree(own, stop.signal)
     }
   }
   try {
-    await node.createWhenFree(() => current, stop.signal)
+    await node.createWhenFree(own, stop.signal)
   } catch (error) {
     // The node may have been created anyway. Not awaited, because there may be no connection.
     node.release().catch(swallow())
@@ -96,7 +105,7 @@ async function maintain(
   let closed: Promise<void> | null = null
   const close = (): Promise<void> => {
     stop.abort(new KeeperError('Closed'))
-    closed ??= kept.then(() => node.release())
+    closed ??= kept.then(() => node.release()).finally(() => own.release())
     return closed
   }
   const closeInBackground = (): void => void close().catch(swallow())
@@ -107,10 +116,8 @@ async function maintain(
     signal: stop.signal,
     async update(next) {
       stop.signal.throwIfAborted()
-      current = next
-      // If the node is not this session's now, it will be created with `current`.
-      const write = ({ client }: RecipeContext): Promise<boolean> => writeOwn(client, path, next, stop.signal)
-      await acrossSessions(context, write, stop.signal)
+      // If another client has deleted the node, it is created again with this data.
+      await own.set(next, (content) => updateOwn(context, { path, own }, content, stop.signal))
     },
     close,
     [Symbol.asyncDispose]: close,

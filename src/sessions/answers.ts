@@ -91,7 +91,7 @@ function result(op: MultiOp['kind'] | undefined, outcome: Outcome): MultiResult 
     case 'stat':
       return { kind: 'setData', stat: outcome.stat }
     case 'done':
-      return op === 'check' ? { kind: 'check' } : { kind: 'delete' }
+      return op === 'check' || op === 'checkZxid' ? { kind: 'check' } : { kind: 'delete' }
     case 'error':
       return { kind: 'error', err: outcome.code }
   }

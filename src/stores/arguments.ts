@@ -20,12 +20,14 @@ export function checkQueue(queue: string | { readonly name: string }): string {
   throw badArgument('queue', 'queue must be the name of a queue, or what keeper.queue returns')
 }
 
-/** Returns the options, unless one of them is not in `known`. */
+/** Returns the options, unless one that is not undefined is missing from `known`. */
 export function checkOptions<O extends object>(options: O, known: readonly (keyof O & string)[]): O {
   const remedy = `this store has the options ${known.join(', ')}`
   if (typeof options !== 'object' || options === null)
     throw badArgument('options', `options must be an object; ${remedy}`)
-  const unknown = Object.keys(options).find((name) => !(known as readonly string[]).includes(name))
+  const unknown = Object.entries(options).find(
+    ([name, value]) => value !== undefined && !(known as readonly string[]).includes(name),
+  )?.[0]
   if (unknown !== undefined) throw badArgument(unknown, `${unknown} is not an option; ${remedy}`)
   return options
 }

@@ -1,3 +1,4 @@
+import { utf8 } from '../base/bytes.ts'
 import { KeeperError, textOf, toJson } from '../index.ts'
 
 /** How a value is stored in a node: as JSON (the default), as plain text, or as bytes. */
@@ -58,4 +59,10 @@ export function decodeOrNothing(data: Uint8Array | null, as: Format): unknown {
   } catch {
     return undefined
   }
+}
+
+/** Returns the value as a read would return it. Throws like `encode`. */
+export function copyValue(value: unknown, as: Format): unknown {
+  const data = encode(value, as)
+  return decode(typeof data === 'string' ? utf8(data) : new Uint8Array(data), as, '')
 }

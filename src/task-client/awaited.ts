@@ -1,5 +1,7 @@
 // Tracks which tasks and jobs the application in this page is waiting for, by their records' paths.
+
 import type { ZnodeClient } from '../client/api.ts'
+import { scopeOf } from '../client/scope.ts'
 
 interface Awaited {
   /** How many waits of the application each record has. The library's own waits do not count. */
@@ -8,17 +10,12 @@ interface Awaited {
   readonly listeners: Set<(path: string) => void>
 }
 
-const byClient = new WeakMap<ZnodeClient, Awaited>()
+const newAwaited = (): Awaited => ({ awaited: new Map(), listeners: new Set() })
 
-function awaitedBy(client: ZnodeClient): Awaited {
-  const known = byClient.get(client) ?? { awaited: new Map(), listeners: new Set() }
-  byClient.set(client, known)
-  return known
-}
+const awaitedBy = (client: ZnodeClient): Awaited => scopeOf(client).part(newAwaited)
 
 /** True if the application in this page is currently waiting for the task's result. */
-export const isAwaited = (client: ZnodeClient, path: string): boolean =>
-  byClient.get(client)?.awaited.has(path) === true
+export const isAwaited = (client: ZnodeClient, path: string): boolean => awaitedBy(client).awaited.has(path) === true
 
 /** Returns the paths of the records for which `isAwaited` is true. */
 export const awaitedPaths = (client: ZnodeClient): readonly string[] => [...awaitedBy(client).awaited.keys()]

@@ -1,9 +1,10 @@
 // Warns when the application has waited for ten seconds because no worker has the name of a task.
 // All waits for one name share a timer, and read nothing while nothing changes.
+
 import { swallow } from '../base/debug.ts'
 import { probablyMeant } from '../base/probably-meant.ts'
-import type { ZnodeClient } from '../client/api.ts'
 import { warnOnce } from '../client/known-options.ts'
+import { scopeOf } from '../client/scope.ts'
 import { pinSession } from '../recipes/across-sessions.ts'
 import { sleep } from '../recipes/deadline.ts'
 import { untilTrue, type Watch } from '../recipes/node-change.ts'
@@ -31,14 +32,14 @@ interface NameWaits {
   stop: () => void
 }
 
-const byClient = new WeakMap<ZnodeClient, Map<string, NameWaits>>()
+const waitsByName = (): Map<string, NameWaits> => new Map()
 
 /** Notes a wait within the current session, until the result is disposed of. */
 export function warnWithoutWorker(context: QueueContext, wait: Wait): Disposable {
-  const byName = byClient.get(context.client) ?? new Map<string, NameWaits>()
+  const byName = scopeOf(context.client).part(waitsByName)
   const key = `${wait.queue}/${wait.name}`
   const known = byName.get(key) ?? begin(pinSession(context), wait)
-  byClient.set(context.client, byName.set(key, known))
+  byName.set(key, known)
   known.waits.add(wait)
   return {
     [Symbol.dispose]: () => {

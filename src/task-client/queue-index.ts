@@ -30,7 +30,7 @@ interface IndexQuery {
   readonly signal?: AbortSignal | undefined
 }
 
-const indexes: ByQueue<QueueIndex> = new WeakMap()
+const indexes: ByQueue<QueueIndex> = () => new Map()
 
 /** Resolves with the queue's index, once it has all changes that a read would show now. */
 export function readIndex(context: ReportContext, paths: QueuePaths, query: IndexQuery = {}): Promise<IndexedTasks> {

@@ -3,11 +3,13 @@
  * call reads what they have outdated. An index reads nothing between calls. It belongs to one
  * session, and is dropped soon after its last use.
  */
+
 import { swallow } from '../base/debug.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { onAbort } from '../client/abort.ts'
-import type { WatchNotice, ZnodeClient } from '../client/api.ts'
+import type { WatchNotice } from '../client/api.ts'
 import type { Client } from '../client/client.ts'
+import { scopeOf } from '../client/scope.ts'
 import { pinSession } from '../recipes/across-sessions.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
@@ -19,7 +21,7 @@ import { watchBelow } from './watch-below.ts'
 export const KEPT_FOR = 5000
 
 /** A value for each session and name of a queue. */
-export type ByQueue<T> = WeakMap<ZnodeClient, Map<string, T>>
+export type ByQueue<T> = () => Map<string, T>
 
 /** Returns the session's index of the queue, and keeps it while the context's reading is in use. */
 export function sharedIndex<T extends WatchedIndex>(
@@ -28,10 +30,10 @@ export function sharedIndex<T extends WatchedIndex>(
   { name }: QueuePaths,
   create: () => T,
 ): T {
-  const byQueue = indexes.get(client) ?? new Map<string, T>()
+  const byQueue = scopeOf(client).part(indexes)
   const index = byQueue.get(name) ?? create()
   if (!byQueue.has(name)) onAbort(index.dropped, () => byQueue.delete(name))
-  indexes.set(client, byQueue.set(name, index))
+  byQueue.set(name, index)
   if (basis?.inUse.signal.aborted === false) onAbort(basis.inUse.signal, index.hold())
   return index
 }

@@ -90,6 +90,12 @@ export function prepareOp(context: OpContext, op: TreeRequest): TreeTxn {
       nextVersion(node.version, op.version)
       return { kind: 'check' }
     }
+    case 'checkZxid': {
+      const node = existing(context, op.path)
+      permit(context, node.acl, PERMISSIONS.read)
+      if (node.mzxid !== op.mzxid) throw new PrepareError('BadVersion')
+      return { kind: 'check' }
+    }
   }
 }
 

@@ -1,6 +1,8 @@
 // Finds the ids of a job's tasks. They are spread over all buckets of the queue, so a page that
 // keeps reading jobs lists the queue once, and then follows it with an index of the ids.
+
 import type { WatchNotice } from '../../client/api.ts'
+import { scopeOf } from '../../client/scope.ts'
 import { taskIds } from '../../task-model/job-nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
@@ -8,9 +10,9 @@ import { parseRange } from '../../task-model/records/job-records.ts'
 import type { ReportContext } from '../../task-model/report-basis.ts'
 import { type ByQueue, KEPT_FOR, sharedIndex, WatchedIndex } from '../watched-index.ts'
 
-const indexes: ByQueue<JobIds> = new WeakMap()
+const indexes: ByQueue<JobIds> = () => new Map()
 /** For each queue, the time until which another listing starts an index. */
-const listings: ByQueue<number> = new WeakMap()
+const listings: ByQueue<number> = () => new Map()
 
 export const jobIdsOf = (context: ReportContext, paths: QueuePaths): JobIds =>
   sharedIndex(indexes, context, paths, () => new JobIds(context, paths, [paths.tasks]))
@@ -21,10 +23,10 @@ export const jobIdsOf = (context: ReportContext, paths: QueuePaths): JobIds =>
  */
 export async function idsOfJob(context: QueueContext, paths: QueuePaths, prefix: string): Promise<string[]> {
   const { client, clock } = context
-  const until = listings.get(client) ?? new Map<string, number>()
-  if (indexes.get(client)?.has(paths.name) || clock.now() < (until.get(paths.name) ?? 0))
+  const until = scopeOf(client).part(listings)
+  if (scopeOf(client).part(indexes).has(paths.name) || clock.now() < (until.get(paths.name) ?? 0))
     return jobIdsOf(context, paths).read(prefix)
-  listings.set(client, until.set(paths.name, clock.now() + KEPT_FOR))
+  until.set(paths.name, clock.now() + KEPT_FOR)
   const all = await taskIds(client, paths, '')
   const ids = all.filter((id) => id.startsWith(prefix))
   if (all.length <= 2 * ids.length + 1) until.delete(paths.name)

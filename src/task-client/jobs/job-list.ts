@@ -23,7 +23,7 @@ const READ_TOGETHER = 64
 /** A list may be held without being read. After so many changes, it scans the queue again. */
 const CHANGES_MAX = 100_000
 
-const lists: ByQueue<JobList> = new WeakMap()
+const lists: ByQueue<JobList> = () => new Map()
 
 export async function* watchJobs(
   context: QueueContext,

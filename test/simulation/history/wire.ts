@@ -71,6 +71,8 @@ function treeOp(op: MultiOp): TreeOp {
     case 'delete':
     case 'check':
       return { kind: op.kind, path: op.path, version: op.version }
+    case 'checkZxid':
+      throw new Error('Only stores send checkZxid, and the model of the tree does not have it.')
     case 'setData':
       return { kind: 'setData', path: op.path, data: text(op.data), version: op.version }
     default: {
