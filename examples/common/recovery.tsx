@@ -9,8 +9,6 @@ import { type Tool, useTool } from './tool.ts'
 
 /** Milliseconds without a quorum before the offer appears. An election takes less. */
 const OFFER_AFTER = 7000
-/** Milliseconds for reading this device's data. Without any data, opening would wait forever. */
-const OPEN_WITHIN = 30_000
 
 const WARNING =
   'This permanently separates this device from your others. They will need a new link, and what only they have will be missing here.'
@@ -66,21 +64,14 @@ export function takeRecoveryRequest(tool: Tool): boolean {
 
 /** Replaces the group with a new one that starts from this device's data. */
 export async function recover({ name, signaling }: Tool): Promise<void> {
-  const options = { name, signaling: [signaling], device: deviceName, offline: true }
-  const signal = AbortSignal.timeout(OPEN_WITHIN)
-  const stuck = await Keeper.openGroup({ ...options, signal, onInvitation: () => false })
-  const recovered = await stuck.recover({ force: true }).finally(() => stuck.close())
-  // The browser may remember a link to the old group, so it follows one to the new group.
-  const link = await recovered.invitation({ page: location.href }).finally(() => recovered.close())
-  history.replaceState(history.state, '', link)
-  const remembered = await Keeper.openGroup({ ...options, onInvitation: () => true })
-  await remembered.close()
+  const recovered = await Keeper.recover({ name, signaling: [signaling], device: deviceName, force: true })
+  await recovered.close()
 }
 
 const REASONS: Readonly<Record<string, string>> = {
   StillRunning:
     'Nothing was changed: either the connection is back, or this page is open in another tab. Close that first.',
-  Aborted: 'No data was found on this device. Open a new link from one of your other devices.',
+  NoNode: 'No data was found on this device. Open a new link from one of your other devices.',
 }
 
 export function RecoveryFailure({ error }: { error: unknown }) {
