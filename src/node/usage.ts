@@ -16,7 +16,7 @@ const WORK = `tabkeeper work MODULE [OPTION]...
   --grace SECONDS  how long running tasks may continue after a signal; default 0
   --session-timeout SECONDS
                    how long tasks continue without a connection; default 10
-  --tree-bytes N   refuse new data and tasks once the tree takes this much memory; default 1GB
+  --tree-bytes N   refuse new data and tasks once the tree takes this much memory; default 750MB
 `
 
 const GATEWAY = `tabkeeper gateway --listen HOST:PORT --data DIR [OPTION]...
@@ -28,7 +28,8 @@ const GATEWAY = `tabkeeper gateway --listen HOST:PORT --data DIR [OPTION]...
   --data DIR             the directory of the log
   --super USER:HASH      the user that passes every ACL check; the hash as in a digest ACL
   --enforce-quota        refuse what exceeds a quota; only for a gateway alone
-  --tree-bytes N         refuse new data and tasks once the tree takes this much memory; default 1GB
+  --tree-bytes N         refuse new data and tasks once the tree takes this much memory;
+                         default 750MB
 
  With pages:
   --ensemble NAME        the name that pages give to Keeper.open
