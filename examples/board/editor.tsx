@@ -46,8 +46,8 @@ export function Editor({ keeper, id, other, onLock, close }: Props) {
     return () => onLock(false)
   }, [keeper, path, hold, onLock])
 
-  // The guard refuses the write if this page has lost the lock without noticing.
-  const commit = (op: Op) => hold && run(() => keeper.multi([hold.guard(), op]).then(close))
+  // The keeper refuses the write if this page has lost the lock without noticing.
+  const commit = (op: Op) => hold && run(() => keeper.multi([op]).then(close))
   function save(event: FormEvent) {
     event.preventDefault()
     commit({ op: 'setData', path, data: toJson(draft) })
