@@ -195,9 +195,19 @@ describe('a wait', () => {
   })
 
   test("for a running page's lock does not make a call slow", () => {
-    const held: Entry = { page: 'b', at: 900, kind: 'held', name: 'shared', since: 0 }
+    const held: Entry = { page: 'b', at: 900, kind: 'held', name: 'x', since: 0 }
     expect(summarize([held, ...call('lock', 0, 1500), ...call('count', 0, 1500)])).toContain(
       'lock 100.0 %, count 0.0 %',
     )
   })
+})
+
+test('an update is lost if two pages have written one number, or the total is below it', () => {
+  const lost = (total: number, ...values: number[]): readonly string[] => {
+    const entries = values.map(
+      (value, at): Entry => ({ page: 'a', at, kind: 'updated', name: 'x', value, way: 'lead' }),
+    )
+    return lines(checkTotals(entries, { counters: {}, cells: { x: total }, completions: [] }))
+  }
+  expect([lost(3, 1, 3), lost(2, 1, 2, 2), lost(1, 1, 2)].map(({ length }) => length)).toEqual([0, 2, 1])
 })

@@ -13,7 +13,7 @@ const note = (page: string, at: number, text: string, kind: 'note' | 'error' | '
   { page, at: 1000 * at, kind, text },
 ]
 const unanswered = (page: string, name: string, at: number): Entry[] => [
-  { page, at: 1000 * at, kind: 'call', name, input: '' },
+  { page, at: 1000 * at, kind: 'call', name, input: 'shared' },
 ]
 const call = (page: string, name: string, since: number, at: number, error?: string): Entry[] => [
   ...unanswered(page, name, since),
@@ -22,7 +22,7 @@ const call = (page: string, name: string, since: number, at: number, error?: str
     at: 1000 * at,
     kind: 'answer',
     name,
-    input: '',
+    input: 'shared',
     since: 1000 * since,
     watched: 0,
     isTimed: true,

@@ -33,6 +33,8 @@ export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map
 export const answersIn = (entries: readonly Entry[]): (Entry & Answer)[] =>
   entries.filter((entry) => entry.kind === 'answer')
 
+const updatesIn = (entries: readonly Entry[]) => entries.filter((entry) => entry.kind === 'updated')
+
 const acknowledged = (entries: readonly Entry[], call: string): Answer[] =>
   answersIn(entries).filter(({ name, error }) => name === call && error === undefined)
 
@@ -104,7 +106,7 @@ function checkWaits(pages: readonly PageHistory[], { sessionTimeout }: Rules): V
         .map((call) => lineOf(call, `${call.name} took ${Math.round(call.at - call.since)} ms`)),
     )
   return {
-    'no call waits without a notice that names the remedy': slow(/^(open|read|count|add)$/, ADVICE_WITHIN_MS),
+    'no call waits without a notice that names the remedy': slow(/^(open|read|count|add|update)$/, ADVICE_WITHIN_MS),
     "locks and tasks pass on when a stopped page's session times out": slow(
       /^(lock|result)$/,
       sessionTimeout + AFTER_EXPIRY_MS,
@@ -167,7 +169,7 @@ export function checkRates(entries: readonly Entry[], rules: Rules, switches: nu
   }
 }
 
-export function checkTotals(entries: readonly Entry[], { counters, completions }: Totals): Violations {
+export function checkTotals(entries: readonly Entry[], { counters, cells = {}, completions }: Totals): Violations {
   const tried = groupBy(inputsOf(entries, 'count'), (name) => name)
   const counted = groupBy(acknowledged(entries, 'count'), ({ input }) => input)
   const completed = groupBy(completions, (id) => id)
@@ -181,6 +183,14 @@ export function checkTotals(entries: readonly Entry[], { counters, completions }
       const isRight = new Set(values).size === values.length && values.every((value) => value <= total) && total <= most
       return isRight ? [] : [`${name} is ${total} after ${most} calls that may count, and ${values.length} answers`]
     }),
+    'no update under a lock or a term is lost': [...groupBy(updatesIn(entries), ({ name }) => name)].flatMap(
+      ([name, updates]) =>
+        [...groupBy(updates, ({ value }) => String(value))]
+          .filter(([value, same]) => same.length > 1 || Number(value) > (cells[name] ?? 0))
+          .flatMap(([value, same]) =>
+            same.map((one) => lineOf(one, `wrote ${value} (${one.way}), and ${name} is ${cells[name]}`)),
+          ),
+    ),
     'each task completes once': [...tasks]
       .filter((id) => completed.get(id)?.length !== 1)
       .map((id) => `${id} has completed ${completed.get(id)?.length ?? 0} times`),
@@ -194,6 +204,21 @@ export function checkTotals(entries: readonly Entry[], { counters, completions }
 export function countExemptions(entries: readonly Entry[], rules: Rules): (readonly [string, number])[] {
   const used = judgeLosses(historiesOf(entries), rules).flatMap(({ exemption }) => exemption ?? [])
   return [...groupBy(used.sort(), (name) => name)].map(([name, uses]) => [name, uses.length])
+}
+
+/** Describes the updates under holds, and how many writes of other data a lost hold has refused. */
+export function summarizeLocks(entries: readonly Entry[]): string[] {
+  const ways = [...groupBy(updatesIn(entries), ({ way }) => way)].map(([way, all]) => `${all.length} ${way}`)
+  const refusals = /^LockLost:|^SessionExpired:.* while this page held /
+  const share = (names: RegExp): string => {
+    const calls = answersIn(entries).filter(({ name }) => names.test(name))
+    return `${calls.filter(({ error = '' }) => refusals.test(error)).length} of ${calls.length}`
+  }
+  const late = entries.filter((entry) => entry.kind === 'note' && entry.text.startsWith('late write: LockLost'))
+  return [
+    `updates without a guard: ${ways.join('; ')}`,
+    `refused after a lost hold: ${share(/^update$/)} updates, ${late.length} late ones, ${share(/^(count|add)$/)} unrelated writes`,
+  ]
 }
 
 /** Describes the stops, and how long the visible page has waited for stopped tabs. */
@@ -226,11 +251,11 @@ export function summarizeStops(entries: readonly Entry[], switches: number): str
 /** Describes what has happened, and how long the visible page's calls have taken. */
 export function summarize(entries: readonly Entry[]): string[] {
   const answers = answersIn(entries)
-  const holds = entries.filter((entry) => entry.kind === 'held').filter(({ name }) => name === 'shared')
+  const holds = entries.filter((entry) => entry.kind === 'held')
   /** Returns for how much of this call other running pages have held its lock. */
   const waited = (call: Entry & Answer): number =>
     holds
-      .filter(({ page }) => call.name === 'lock' && page !== call.page)
+      .filter(({ page, name }) => call.name === 'lock' && name === call.input && page !== call.page)
       .reduce((sum, { since, at }) => sum + Math.max(0, Math.min(at, call.at) - Math.max(since, call.since)), 0)
   const isSlow = (call: Entry & Answer): boolean =>
     call.at - call.since >= 1000 && call.at - call.since - waited(call) >= 1000

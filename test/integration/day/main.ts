@@ -33,6 +33,7 @@ import {
   inputsOf,
   type Rules,
   summarize,
+  summarizeLocks,
   summarizeStops,
   timeOf,
   type Violations,
@@ -159,7 +160,8 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
     console.log(`seed ${seed}, vote at the ${vote}: ${broken.length === 0 ? 'passed' : `FAILED, see \`sort ${file}\``}`)
     const stops = values.stop ? summarizeStops(entries, user.switches) : []
     const excused = countExemptions(entries, rules).map(([name, count]) => `excused: ${count} ${name}`)
-    for (const line of [...summarize(entries), ...stops, ...excused]) console.log(`  ${line}`)
+    for (const line of [...summarize(entries), ...summarizeLocks(entries), ...stops, ...excused])
+      console.log(`  ${line}`)
     for (const [promise, found] of broken)
       console.log([`  not true: ${promise} (${found.length})`, ...found.slice(0, 5)].join('\n    '))
     return broken.length === 0

@@ -22,7 +22,9 @@ const BEGINS = /^(frozen|leaving|left|blocked|stopped|stopped alone|stopped as t
 const ENDS = /^(resumed|restored|unblocked|continued)$/
 const ADVICE = /^(NoQuorum|Starting).*show that tab/
 /** The calls that may be refused after a lost hold. Lock requests never are. */
-const WRITES = /^(count|add)$/
+const WRITES = /^(count|add|update)$/
+/** A request that has lost its lock rejects with a DOMException, whose code is a number. */
+const LOST_IN_FLIGHT = /^(SessionExpired|ConnectionLoss|LockLost):|^\d+: AbortError: .* is not held any more: lost$/
 
 /** A time in which the page did not run. A time that has not come yet is infinite. */
 interface Absence {
@@ -121,13 +123,13 @@ export class PageHistory {
     if (interruptions.some(({ kind }) => !kind.startsWith('stopped')))
       return 'calls in flight when a page froze, was left or was blocked'
     if (interruptions.length > 0) {
-      if (!/^(SessionExpired|ConnectionLoss|LockLost):/.test(error)) return null
+      if (!LOST_IN_FLIGHT.test(error)) return null
       return outcome === 'unknown'
         ? 'calls in flight at a stop, outcome unknown'
         : 'calls in flight at a stop, not applied'
     }
     const woken = absences.filter((absence) => absence.to <= since && since < this.#recoveredAt(absence))
-    if (woken[0] === undefined || !error.startsWith('SessionExpired:')) return null
+    if (woken[0] === undefined || !/^(SessionExpired|LockLost):/.test(error)) return null
     const { from } = woken[0]
     const hasHeld = this.holds.some(({ granted, endedAt }) => granted.at < at && endedAt > from)
     return hasHeld && WRITES.test(name) && outcome === 'not-applied' ? 'refused writes of a woken holder' : null

@@ -37,6 +37,8 @@ export type Observation =
   | { readonly kind: 'granted' | 'ended'; readonly name: string; readonly token: number }
   /** A hold or a term has ended, or its page has stopped running. */
   | { readonly kind: 'held'; readonly name: string; readonly since: number }
+  /** A write of the number `value` to the cell `name` was acknowledged. `way` says how it was made. */
+  | { readonly kind: 'updated'; readonly name: string; readonly value: number; readonly way: string }
   /** `aborted` is the loss of a hold, a term or the session. */
   | { readonly kind: 'aborted' | 'error' | 'note'; readonly text: string }
 
@@ -46,6 +48,8 @@ export type Entry = Observation & { readonly page: string; readonly at: number }
 /** What the ensemble holds in the evening. */
 export interface Totals {
   readonly counters: Readonly<Record<string, number>>
+  /** The numbers in the cells that are only updated under a lock or a term. */
+  readonly cells?: Readonly<Record<string, number>>
   /** The id of each task, once for each committed completion. */
   readonly completions: readonly string[]
 }
@@ -235,8 +239,15 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     competes = true
     const lead = async (term: Held): Promise<void> => {
       isLeading = true
-      await follow('leader', term)
+      const ended = follow('leader', term)
+      const value = await update(keeper, 'leader', 'lead')
+      await ended
       isLeading = false
+      // The next leader may have begun long ago. This write must be refused then, which is no failure.
+      if (value !== null)
+        write(keeper, 'leader', value + 1, 'late').catch((error) =>
+          record({ kind: 'note', text: `late write: ${error}` }),
+        )
     }
     void keeper.election('leader').lead(lead, { rejoin: true })
     void holdOwnLock(keeper)
@@ -248,6 +259,42 @@ export function application({ library, options, linksNeedMainThread }: Settings)
       await follow(hold.name, hold)
       await call('release', '', () => hold.release())
     }
+  }
+
+  async function write(keeper: Keeper, name: string, value: number, way: string): Promise<number> {
+    await keeper.cell(name).set(value)
+    record({ kind: 'updated', name, value, way })
+    return value
+  }
+
+  /**
+   * Adds 1 to a cell by a read and a write without a guard or a version, so that only the caller's
+   * hold protects it. Resolves with the new number, or with null if that is not known.
+   */
+  async function update(keeper: Keeper, name: string, way: string): Promise<number | null> {
+    const before = await call('read', name, async () => (await keeper.cell<number>(name).get())?.value ?? 0)
+    if (before === null) return null
+    const written = call('update', name, () => write(keeper, name, before + 1, way))
+    return way.endsWith('unawaited') ? null : written
+  }
+
+  let turn = Math.floor(Math.random() * 8)
+  /** Takes turns with four ways to get a hold. Each way awaits its write only every other time. */
+  function updateUnderLock(keeper: Keeper): Promise<unknown> {
+    const way = (['request', 'acquire', 'useLock', 'lead'] as const)[turn % 4] ?? 'request'
+    const label = turn++ % 8 < 4 ? way : `${way}, unawaited`
+    const name = way === 'lead' ? 'chair' : 'shared'
+    const work = async (hold: Held): Promise<void> => {
+      void follow(name, hold)
+      await update(keeper, name, label)
+    }
+    const ways = {
+      request: () => keeper.locks.request(name, work),
+      acquire: () => keeper.locks.acquire(name).then((hold) => work(hold).finally(hold.release)),
+      useLock: async () => (await hook).underHook(keeper, name, work),
+      lead: () => keeper.election(name).lead(work),
+    }
+    return call('lock', name, ways[way])
   }
 
   async function addTask(keeper: Keeper): Promise<void> {
@@ -263,18 +310,13 @@ export function application({ library, options, linksNeedMainThread }: Settings)
         call('read', '', () => keeper.cell('cell').get()),
         ...['shared', page].map((name) => call('count', name, () => keeper.counter(name).add(1))),
         addTask(keeper),
-        call('lock', 'shared', () =>
-          keeper.locks.request('shared', async (hold) => {
-            void follow('shared', hold)
-            await keeper.multi([hold.guard(), { op: 'setData', path: '/completions', data: page }])
-          }),
-        ),
+        updateUnderLock(keeper),
       ]),
     )
     return track(calls)
   }
 
-  const write = (): Promise<unknown> => opened.then((keeper) => call('count', page, () => keeper.counter(page).add(1)))
+  const count = (): Promise<unknown> => opened.then((keeper) => call('count', page, () => keeper.counter(page).add(1)))
 
   /** Resolves with whether the replica has a link, and with false if it does not answer promptly. */
   function isLinked(): Promise<boolean> {
@@ -298,7 +340,8 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     })
   }
 
-  const loading = import(library)
+  const hook: Promise<typeof import('./lock-hook.ts')> = import(new URL('lock-hook.js', location.href).href)
+  const loading = Promise.all([import(library), hook]).then(([loaded]) => loaded)
   const opened = open()
   let isEvening = false
   void (async () => {
@@ -311,8 +354,8 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     use: async (): Promise<void> => void (await Promise.all([round(), ...pending])),
     /** Like `use`, but resolves with 'advised' when a notice asks the user to show another tab. */
     useUntilAdvised: () => untilAdvised(Promise.all([round(), ...pending])),
-    write,
-    writeUntilAdvised: () => untilAdvised(write()),
+    write: count,
+    writeUntilAdvised: () => untilAdvised(count()),
     readUntilAdvised: (ms: number) => untilAdvised(sleep(ms)),
     compete: async (): Promise<void> => compete(await opened),
     async untilUnlinked(): Promise<void> {
@@ -364,8 +407,11 @@ export function application({ library, options, linksNeedMainThread }: Settings)
       await keeper.sync()
       const counters: Record<string, number> = {}
       for (const name of names) counters[name] = await keeper.counter(name).get()
+      const cells: Record<string, number> = {}
+      for (const name of ['shared', 'chair', 'leader'])
+        cells[name] = (await keeper.cell<number>(name).get())?.value ?? 0
       const { children } = await keeper.getChildren('/completions')
-      return { counters, completions: children.map((name) => name.slice(0, -10)) }
+      return { counters, cells, completions: children.map((name) => name.slice(0, -10)) }
     },
   }
 }

@@ -1,11 +1,10 @@
-import { cpSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { SWITCH_ON } from '../../browser/debug-log.ts'
 import { type Site, serveFolder } from '../package/static-server.ts'
+import { copyLibrary } from './copy-library.ts'
 import { application, type Settings } from './page.ts'
 
-const TOP = fileURLToPath(new URL('../../..', import.meta.url))
 const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>A day</title>'
 
 /**
@@ -20,9 +19,9 @@ export interface SiteOptions extends Omit<Settings, 'library'> {
 }
 
 /** Serves `index.html`, which runs the application, and `elsewhere.html`, which has no keeper. */
-export function serveSite(folder: string, options: SiteOptions): Promise<Site> {
+export async function serveSite(folder: string, options: SiteOptions): Promise<Site> {
   const { hasWebRtc, ...rest } = options
-  cpSync(join(TOP, 'lib'), join(folder, 'lib'), { recursive: true })
+  await copyLibrary(folder)
   const settings: Settings = { ...rest, library: './lib/index.js' }
   const script = [
     SWITCH_ON,

@@ -85,11 +85,10 @@ export async function install(options: KeeperOpenOptions) {
     swap: async ({ version, value }: Register) => void (await keeper.setData('/register', value, { version })),
     /** The change has no version, so only the lock keeps two pages from reading the same number. */
     guarded: (id: string) =>
-      keeper.locks.request('lock', async (hold) => {
+      keeper.locks.request('lock', async () => {
         await keeper.sync()
         const count = Number(textOf(await keeper.getData('/count')))
         await keeper.multi([
-          hold.guard(),
           { op: 'setData', path: '/count', data: `${count + 1}` },
           { op: 'create', path: '/guarded/n', data: JSON.stringify([id, count]), ...sequential },
         ])

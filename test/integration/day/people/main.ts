@@ -9,7 +9,7 @@ import { SignalServer } from '../../../../src/node/signal/server.ts'
 import { freePort, HOST } from '../../../fixtures/free-ports.ts'
 import { buildPackage } from '../../../fixtures/prebuilt.ts'
 import { within } from '../../engines/trail.ts'
-import { checkTotals, inputsOf, timeOf, type Violations } from '../checks.ts'
+import { checkTotals, inputsOf, summarizeLocks, timeOf, type Violations } from '../checks.ts'
 import type { Entry, Totals } from '../page.ts'
 import { judge, type Limits } from './checks.ts'
 import { Group, type Server } from './group.ts'
@@ -139,6 +139,7 @@ print(violations)
 const seconds = Math.round((Date.now() - began) / 1000)
 console.log(`${group.done} actions in ${seconds} s, and ${history.calls.length} calls, with these exemptions:`)
 for (const [what, count] of exemptions) console.log(`${String(count).padStart(6)} ${what}`)
+for (const line of summarizeLocks(allEntries())) console.log(line)
 console.log(printed.size === 0 ? 'passed' : `FAILED with ${printed.size} violations, see \`sort ${file}\``)
 await Promise.all(people.map((person) => person.end()))
 await running.close()

@@ -1,12 +1,11 @@
-import { cpSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { SWITCH_ON } from '../../../browser/debug-log.ts'
 import { type Site, serveFolder } from '../../package/static-server.ts'
+import { copyLibrary } from '../copy-library.ts'
 import { application, type Settings } from '../page.ts'
 import { board } from './board.ts'
 
-const LIB = fileURLToPath(new URL('../../../../lib', import.meta.url))
 const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>A board</title>'
 /** tsx wraps functions in this helper. */
 const NAME_HELPER = 'const __name = (named) => named'
@@ -14,8 +13,8 @@ const NAME_HELPER = 'const __name = (named) => named'
 /**
  * Serves `index.html`, which runs the day's application on a board, and the empty `elsewhere.html`.
  */
-export function serveBoard(folder: string, own: Omit<Settings, 'library'>): Promise<Site> {
-  cpSync(LIB, join(folder, 'lib'), { recursive: true })
+export async function serveBoard(folder: string, own: Omit<Settings, 'library'>): Promise<Site> {
+  await copyLibrary(folder)
   const library = [
     `import * as tabkeeper from './lib/index.js'`,
     NAME_HELPER,

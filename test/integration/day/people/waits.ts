@@ -97,7 +97,7 @@ function pauses(history: History, { page, since, at }: Period): Span[] {
 function turns(history: History, call: Call): Span[] {
   if (call.name !== 'lock') return []
   return history.calls
-    .filter(({ name, at }) => name === 'lock' && at > call.since && at < call.at)
+    .filter(({ name, input, at }) => name === 'lock' && input === call.input && at > call.since && at < call.at)
     .filter(({ error, since }) => error === undefined || (error === NO_ANSWER && since < call.since))
     .map(({ since, at }) => ({ cause: 'others had the lock first', from: since, to: at }))
 }
@@ -109,7 +109,7 @@ function turns(history: History, call: Call): Span[] {
 function holds(history: History, call: Call): Span[] {
   if (call.name !== 'lock') return []
   return history.holds
-    .filter(({ page, name }) => page !== call.page && name === 'shared')
+    .filter(({ page, name }) => page !== call.page && name === call.input)
     .filter(({ from, to }) => from > call.since && to < call.at)
     .map(({ from, to }) => ({
       cause: 'others had the lock first',
@@ -137,7 +137,7 @@ function leftovers(history: History, call: Call, sessionTimeout: number): Span[]
     .map(({ absence, end }) => ({
       cause: 'an absent page had the lock or the task',
       from: absence.from,
-      to: call.name === 'lock' ? Math.min(end, blocksLockUntil(history, absence)) : end,
+      to: call.name === 'lock' ? Math.min(end, blocksLockUntil(history, absence, call.input)) : end,
     }))
 }
 
@@ -145,8 +145,8 @@ function leftovers(history: History, call: Call, sessionTimeout: number): Span[]
  * An absent page blocks the lock only if it had asked for it, and only until a later request is
  * served.
  */
-function blocksLockUntil(history: History, { person, from, inEffect }: Disturbance): number {
-  const requests = history.calls.filter(({ name, at }) => name === 'lock' && at >= from)
+function blocksLockUntil(history: History, { person, from, inEffect }: Disturbance, lock: string): number {
+  const requests = history.calls.filter(({ name, input, at }) => name === 'lock' && input === lock && at >= from)
   if (!requests.some(({ page, since }) => personOf(page) === person && since <= inEffect)) return from
   const later = requests.filter(({ since, error }) => since > inEffect && error === undefined)
   return Math.min(...later.map(({ at }) => at))
