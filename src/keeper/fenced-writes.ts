@@ -6,6 +6,7 @@ import { unlessAborted } from '../client/abort.ts'
 import type { CallOptions, CreateOptions, Data, Op, OpResult, Stat, VersionOptions } from '../client/api.ts'
 import { checkData, checkPath, checkSignal, checkVersion } from '../client/arguments.ts'
 import { signalOf, VERSION_OPTIONS } from '../client/call-options.ts'
+import { copyArgument } from '../client/copy.ts'
 import type { Created } from '../client/create.ts'
 import { captureFence, type Fence, type FencedSection, isBlind, sectionsOf, type WriteKind } from '../client/fence.ts'
 import { checkOptions } from '../client/known-options.ts'
@@ -18,15 +19,6 @@ function kindOf(ops: readonly Op[]): WriteKind {
   const checked = new Set(ops.filter((op) => op.op === 'check' && checkVersion(op) !== -1).map(({ path }) => path))
   return ops.some((op) => isBlind(op) && !checked.has(op.path)) ? 'blind' : 'conditional'
 }
-
-/** A write may have to wait, and the program may change its bytes meanwhile. */
-function copyData(data: Data, argument?: string): Data {
-  const bytes = checkData(data, argument)
-  return bytes !== null && bytes === data ? new Uint8Array(bytes) : bytes
-}
-
-const copyOf = (op: Op, at: number): Op =>
-  'data' in op && op.data !== undefined ? { ...op, data: copyData(op.data, `ops[${at}].data`) } : { ...op }
 
 export class FencedWrites {
   readonly #sessions: Sessions
@@ -62,8 +54,8 @@ export class FencedWrites {
   }
 
   async #create(path: string, data: Data | undefined, given: CreateOptions | undefined): Promise<Created> {
-    const bytes = copyData(data ?? null)
-    const options = typeof given === 'object' && given !== null ? { ...given } : given
+    const bytes = copyArgument(data)
+    const options = copyArgument(given)
     return this.#inOrder('conditional', checkSignal(options?.signal), async (fence) => {
       const created = await this.#sessions.calls.create(path, bytes, options)
       if (!options?.ifMissing) fence.created(created.path, created.stat.czxid)
@@ -79,7 +71,7 @@ export class FencedWrites {
   async #setData(path: string, data: Data, options: VersionOptions = {}): Promise<Stat> {
     checkPath(path)
     const version = checkVersion(checkOptions(options, VERSION_OPTIONS))
-    const result = await this.#single({ op: 'setData', path, data: copyData(data), version }, options)
+    const result = await this.#single({ op: 'setData', path, data: checkData(copyArgument(data)), version }, options)
     return (result as Extract<OpResult, { readonly op: 'setData' }>).stat
   }
 
@@ -95,7 +87,7 @@ export class FencedWrites {
   }
 
   async #multi(ops: readonly Op[], options: CallOptions = {}): Promise<readonly OpResult[]> {
-    return this.#transact(ops.map(copyOf), signalOf(options))
+    return this.#transact(copyArgument(ops), signalOf(options))
   }
 
   #transact(ops: readonly Op[], signal: AbortSignal | undefined): Promise<readonly OpResult[]> {

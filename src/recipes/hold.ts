@@ -34,6 +34,8 @@ export class LockLostError extends Error {
   readonly code = 'LockLost'
   /** Why the lock is no longer held. */
   readonly loss: LossCause
+  /** Set only if this is the error of a refused write, which has had no effect. */
+  declare readonly outcome?: 'not-applied'
   /** Creates the error. `what` names the lock in the message. */
   constructor(what: string, loss: LossCause) {
     super(`${what} is not held any more: ${loss}`)

@@ -107,7 +107,7 @@ export class Section implements FencedSection {
     const { loss } = this.#opened.gone.reason as LockLostError
     const remedy = 'Release the lost hold or let its callback end, acquire it again, and read the data again'
     const message = `The write was refused, because ${this.#what} is not held any more (${loss}) and another page may have had it since. ${remedy}.`
-    return Object.assign(new LockLostError(this.#what, loss), { message })
+    return Object.assign(new LockLostError(this.#what, loss), { message, outcome: 'not-applied' })
   }
 
   /**

@@ -239,7 +239,8 @@ export class PausesRun {
           hold(signal),
         )
       } catch (error) {
-        if (!hasCode(error, 'SessionExpired', 'NoNode', 'ConnectionLoss')) throw error
+        const isLost = error instanceof DOMException && error.name === 'AbortError'
+        if (!isLost && !hasCode(error, 'SessionExpired', 'NoNode', 'ConnectionLoss')) throw error
       }
       await sleep(member.clock, 100)
     }

@@ -9,6 +9,7 @@ import { Partition } from '../../../src/recipes/partition.ts'
 import { keepPresent } from '../../../src/recipes/presence.ts'
 import { Semaphore } from '../../../src/recipes/semaphore.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
+import { keeperOf } from '../keeper/keeper-of.ts'
 import { codeOf } from '../recipes/lossy.ts'
 import { type Tab, Tabs } from '../recipes/tabs.ts'
 
@@ -106,10 +107,12 @@ describe('the first write of a woken page', () => {
     await tabs.until(before())
     await tabs.pass(500)
     await sleep()
-    const write = page.sessions.calls.setData('/a', 'mine').then(
-      () => 'written',
-      ({ code }) => code,
-    )
+    const write = keeperOf(page)
+      .setData('/a', 'mine')
+      .then(
+        () => 'written',
+        ({ code }) => code,
+      )
     page.thaw()
     return tabs.until(write)
   }
@@ -117,7 +120,7 @@ describe('the first write of a woken page', () => {
   test.each<[string, () => Promise<unknown>]>([
     ['a lock', () => new Locks(page).acquire('l')],
     ['one of two locks', () => new Locks(page).acquire('l').then(() => new Locks(page).request('m', ignore))],
-    ['a permit', () => new Semaphore(page, 's', 2).acquire()],
+    ['the only permit', () => new Semaphore(page, 's', 1).acquire()],
     [
       'a term',
       () =>
@@ -125,6 +128,11 @@ describe('the first write of a woken page', () => {
           (leads) => void new Election(page, 'e', 'me').lead(() => new Promise(() => leads(null))).catch(ignore),
         ),
     ],
+  ])('is refused if it worked under %s', async (_, before) => {
+    expect(await writeAfter(before)).toBe('LockLost')
+  })
+
+  test.each<[string, () => Promise<unknown>]>([
     ['a partition', async () => void new Partition(page, 'p', ['x']).run(ignore).catch(ignore)],
     ['a presence', () => keepPresent(page, '/me', null)],
     ['a member with an explicit id', () => new Group(page, 'g').join(null, { id: 'f'.repeat(24) })],

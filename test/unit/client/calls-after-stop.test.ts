@@ -373,6 +373,14 @@ const OTHERS: readonly Case[] = [
   given('job.delete', startJob, (job) => job.delete().then(() => queue.job('j')), null),
 ]
 
+/** These writes have a version or replace nothing, so a lost lock does not concern them. */
+const SAFE = WRITES.filter(({ name }) => /^(cell\.set .*|cell\.delete|ids\.next)$/.test(name))
+const UNSAFE = WRITES.filter((one) => !SAFE.includes(one))
+const refusalOf = (name: string) => ({
+  code: /^(cell|counter)\./.test(name) ? 'LockLost' : 'SessionExpired',
+  outcome: 'not-applied',
+})
+
 describe('the first call of a woken page', () => {
   test.each([...WRITES, ...OTHERS])('$name runs in the next session', async ({ prepare, expected }) => {
     expect(await afterStop(LONG, await tabs.until(prepare()))).toEqual(expected)
@@ -385,13 +393,19 @@ describe('the first call of a woken page', () => {
     expect([keeper.sessionId, hold.signal.aborted]).toEqual([sessionId, false])
   })
 
-  test.each(WRITES)('$name is refused if the page held a lock', async ({ prepare }) => {
+  test.each(UNSAFE)('$name is refused if the page held a lock', async ({ name, prepare }) => {
     await tabs.until(keeper.locks.acquire('held'))
+    const refused = afterStop(LONG, await tabs.until(prepare()))
+    await expect(refused).rejects.toMatchObject(refusalOf(name))
+  })
+
+  test.each(SAFE)('$name is refused if the page held a presence', async ({ prepare }) => {
+    await tabs.until(keeper.presence('/me'))
     const refused = afterStop(LONG, await tabs.until(prepare()))
     await expect(refused).rejects.toMatchObject({ code: 'SessionExpired', outcome: 'not-applied' })
   })
 
-  test.each(OTHERS)('$name runs although the page held a lock', async ({ prepare, expected }) => {
+  test.each([...SAFE, ...OTHERS])('$name runs although the page held a lock', async ({ prepare, expected }) => {
     await tabs.until(keeper.locks.acquire('held'))
     expect(await afterStop(LONG, await tabs.until(prepare()))).toEqual(expected)
   })
@@ -426,11 +440,11 @@ describe('a call of a running page without a connection', () => {
       expect(await tabs.until(call())).toEqual(expected)
     })
 
-    test.each(WRITES)('$name is refused if the page held a lock', async ({ prepare }) => {
+    test.each(UNSAFE)('$name is refused if the page held a lock', async ({ name, prepare }) => {
       await tabs.until(keeper.locks.acquire('held'))
       const call = await tabs.until(prepare())
       await disturb()
-      await expect(tabs.until(call())).rejects.toMatchObject(REFUSED)
+      await expect(tabs.until(call())).rejects.toMatchObject(refusalOf(name))
     })
 
     test('is not overtaken by the calls that are made for the next session', async () => {
@@ -604,7 +618,7 @@ test('the release of a lease that has waited behind another one runs although th
   expect(await tabs.until(lease())).not.toBeNull()
 })
 
-test('a read under a lost lock resolves after its signal has aborted, and the guard stops a later write', async () => {
+test('a read under a lost lock resolves after its signal has aborted, and later writes are refused', async () => {
   await tabs.until(Promise.all([setCell(), keeper.create('/n')]))
   const hold = await tabs.until(keeper.locks.acquire('x', { lossPolicy: 'lost' }))
   const outcomes = await afterStop(LONG, async () => {
@@ -612,7 +626,7 @@ test('a read under a lost lock resolves after its signal has aborted, and the gu
     const guarded = keeper.multi([hold.guard(), { op: 'delete', path: '/n' }])
     return Promise.all([hold.signal.aborted, codeOf(guarded), codeOf(cell().set(2))])
   })
-  expect(outcomes).toEqual([true, 'NoNode', 'resolved'])
+  expect(outcomes).toEqual([true, 'NoNode', 'LockLost'])
 })
 
 test('the calls of a page that is blocked again and again make progress between the blocks', async () => {
@@ -701,10 +715,10 @@ describe('a write of a woken page', () => {
     return afterStop(LONG, () => Promise.all([keeper.create('/w'), setCell(), addTask()].map(codeOf)))
   }
 
-  describe.each<[string, () => Promise<() => Promise<void>>]>([
-    ['a lock', async () => (await keeper.locks.acquire('x', { lossPolicy: 'lost' })).release],
-    ['an explicit id', async () => (await group().join(null, { id: 'me' })).leave],
-  ])('that gives up %s without an answer', (_, hold) => {
+  describe.each<[string, () => Promise<() => Promise<void>>, string]>([
+    ['a lock', async () => (await keeper.locks.acquire('x', { lossPolicy: 'lost' })).release, 'LockLost'],
+    ['an explicit id', async () => (await group().join(null, { id: 'me' })).leave, 'SessionExpired'],
+  ])('that gives up %s without an answer', (_, hold, refusal) => {
     test('succeeds if it did so before the stop', async () => {
       const release = await tabs.until(hold())
       pending(release())
@@ -715,7 +729,7 @@ describe('a write of a woken page', () => {
     test('is refused if it did so after waking', async () => {
       const release = await tabs.until(hold())
       const [written] = await afterStop(LONG, () => Promise.all([codeOf(setCell()), release()]))
-      expect(written).toBe('SessionExpired')
+      expect(written).toBe(refusal)
     })
 
     test('is refused if it did so without a connection', async () => {
@@ -731,8 +745,19 @@ describe('a write of a woken page', () => {
   test.each<[string, () => unknown]>([
     ['a shared lock', () => keeper.locks.acquire('x', { mode: 'shared' })],
     ['a lock that it had stolen', () => keeper.locks.acquire('x', { steal: true })],
-    ['a permit', () => keeper.semaphore('s', 2).acquire()],
+    ['all permits', () => keeper.semaphore('s', 2).acquire({ permits: 2 })],
     ['a term', () => pending(keeper.election('e').lead(forever))],
+  ])('is refused if it worked under %s', async (_, before) => {
+    expect(await outcomes(before)).toEqual(['SessionExpired', 'LockLost', 'SessionExpired'])
+  })
+
+  test('succeeds if it replaces data, and the page has released its lock on waking', async () => {
+    const hold = await tabs.until(keeper.locks.acquire('x'))
+    const [, written] = await afterStop(LONG, () => Promise.all([hold.release(), codeOf(setCell())]))
+    expect(written).toBe('resolved')
+  })
+
+  test.each<[string, () => unknown]>([
     ['a partition', () => pending(keeper.partition('p', ['x']).run(ignore))],
     [
       'the item of `process`',
@@ -752,6 +777,7 @@ describe('a write of a woken page', () => {
   })
 
   test.each<[string, () => unknown]>([
+    ['one of several permits', () => keeper.semaphore('s', 2).acquire()],
     ['a waiting lock request', () => other.locks.acquire('x').then(() => pending(keeper.locks.acquire('x')))],
     [
       'a request for permits that waits',
@@ -824,25 +850,28 @@ describe('a write of a woken page', () => {
     pending(hold.release())
     page.freeze()
     await tabs.until(other.locks.request('x', () => other.setData('/n', 'next holder')))
-    expect(new Set(await afterStop(0, () => Promise.all(writes)))).toEqual(new Set(['SessionExpired']))
+    // The writes that were sent have an unknown outcome.
+    expect(new Set(await afterStop(0, () => Promise.all(writes)))).toEqual(new Set(['SessionExpired', 'LockLost']))
     expect(text(await tabs.until(other.getData('/n')))).toBe('next holder')
   })
 
-  describe.each<[string, () => Promise<() => Promise<unknown>>]>([
-    ['counter.add', async () => () => keeper.counter('n').add(1)],
+  describe.each<[string, () => Promise<() => Promise<unknown>>, string]>([
+    ['counter.add', async () => () => keeper.counter('n').add(1), 'LockLost'],
     [
       'plainQueue.put',
       async (items = plain()) =>
         () =>
           items.put('a'),
+      'SessionExpired',
     ],
     [
       'cell.delete',
       async (one = cell()) =>
         () =>
-          one.delete(0),
+          one.delete(),
+      'LockLost',
     ],
-  ])('that has waited behind another %s since before the stop', (_, prepare) => {
+  ])('that has waited behind another %s since before the stop', (_, prepare, refusal) => {
     async function laterOutcomes(): Promise<unknown[]> {
       const write = await prepare()
       page.freeze()
@@ -854,7 +883,7 @@ describe('a write of a woken page', () => {
 
     test('is refused if the page held a lock', async () => {
       await tabs.until(keeper.locks.acquire('x'))
-      expect(await laterOutcomes()).toEqual(['SessionExpired', 'SessionExpired'])
+      expect(await laterOutcomes()).toEqual([refusal, refusal])
     })
 
     test('runs in the next session otherwise', async () => {

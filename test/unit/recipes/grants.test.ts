@@ -4,7 +4,6 @@ import { Election } from '../../../src/recipes/election.ts'
 import type { Hold } from '../../../src/recipes/hold.ts'
 import { Locks } from '../../../src/recipes/locks.ts'
 import { Semaphore } from '../../../src/recipes/semaphore.ts'
-import { captureWarnings } from '../../fixtures/warnings.ts'
 import { codeOf } from './lossy.ts'
 import { type Tab, Tabs } from './tabs.ts'
 
@@ -132,48 +131,46 @@ test('a request that is stolen before its callback starts rejects with AbortErro
   expect(callback).not.toHaveBeenCalled()
 })
 
-describe.each(KINDS)('%s that is lost during its callback', (_, request) => {
-  const WARNING = [expect.stringMatching(/"stock" was lost.*hold\.signal.*hold\.guard/)]
-
-  test('still resolves, and is reported once', async () => {
-    const warnings = captureWarnings()
-    const tab = await tabs.open()
-    for (let round = 0; round < 2; round++) {
-      const { result, end } = await holding((callback) => request(tab, {}, callback))
-      tab.cut()
-      await tabs.pass(1000)
-      end()
-      expect(await tabs.until(result)).toBe('done')
-      expect(warnings.mock.calls).toEqual([WARNING])
-    }
-  })
-
-  test('is reported although the callback never ends', async () => {
-    const warnings = captureWarnings()
-    const tab = await tabs.open()
-    await holding((callback) => request(tab, {}, callback))
-    tab.cut()
-    await tabs.pass(6000)
-    expect(warnings.mock.calls).toEqual([WARNING])
-  })
-
-  test.each<[string, (hold: Hold, tab: Tab) => unknown, 'before' | 'after']>([
-    ['has read its signal', (hold) => hold.signal, 'before'],
-    ['reads its signal afterwards', (hold) => hold.signal, 'after'],
-    ['has used its guard', (hold) => hold.guard(), 'before'],
-    ['has released it', (hold) => hold.release(), 'before'],
-    ['has closed the keeper', (_, tab) => tab.client.close(), 'before'],
-  ])('is not reported if the program %s', async (_, use, when) => {
-    const warnings = captureWarnings()
+describe.each(KINDS)('the request for %s', (_, request) => {
+  test('resolves after an interruption that its session survives', async () => {
     const tab = await tabs.open()
     const { hold, result, end } = await holding((callback) => request(tab, {}, callback))
-    if (when === 'before') await tabs.until(Promise.resolve(use(hold, tab)))
     tab.cut()
     await tabs.pass(1000)
-    if (when === 'after') use(hold, tab)
     end()
-    await tabs.until(result)
-    await tabs.pass(6000)
-    expect(warnings).not.toHaveBeenCalled()
+    expect(await tabs.until(result)).toBe('done')
+    expect(hold.signal.reason.loss).toBe('suspended')
+  })
+
+  test('rejects when its session ends, although the callback never does', async () => {
+    const tab = await tabs.open()
+    const { result } = await holding((callback) => request(tab, {}, callback))
+    tab.expire()
+    await expect(tabs.until(result)).rejects.toMatchObject({
+      name: 'AbortError',
+      message: expect.stringContaining('stock'),
+    })
+  })
+
+  test('rejects if its callback ends before the page has learned of the loss', async () => {
+    const tab = await tabs.open()
+    const { result, end } = await holding((callback) => request(tab, {}, callback))
+    tab.cut()
+    await tabs.server.settled()
+    tab.expire()
+    end()
+    await expect(tabs.until(result)).rejects.toMatchObject({ name: 'AbortError' })
+  })
+
+  test.each<[string, (hold: Hold, tab: Tab) => Promise<void>]>([
+    ['released it before the loss', (hold, tab) => hold.release().then(tab.expire)],
+    ['closed the keeper', (_, tab) => tab.client.close()],
+  ])('resolves if the program has %s', async (_, act) => {
+    const tab = await tabs.open()
+    const { hold, result, end } = await holding((callback) => request(tab, {}, callback))
+    await tabs.until(act(hold, tab))
+    await tabs.pass(1000)
+    end()
+    expect(await tabs.until(result)).toBe('done')
   })
 })

@@ -144,13 +144,13 @@ describe('an exclusive lock', () => {
   })
 })
 
-test("a callback's result is returned although refused credentials have ended the session meanwhile", async () => {
+test('a request rejects if refused credentials have ended its session meanwhile', async () => {
   const tab = await tabs.open()
   const request = new Locks(tab).request('doc', async () => {
     expect(await codeOf(tab.client.addAuth('nonsense', 'x'))).toBe('AuthFailed')
     return 'mine'
   })
-  expect(await tabs.until(request)).toBe('mine')
+  await expect(tabs.until(request)).rejects.toMatchObject({ name: 'AbortError' })
 })
 
 test('a shared lock is held together, and writers do not starve', async () => {
