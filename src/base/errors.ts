@@ -95,9 +95,9 @@ export const ERROR_CODES = {
    */
   SessionClosedRequireSaslAuth: -124,
   /**
-   * A quota or limit is exhausted: of storage, of unsent data, of open channels, or of the 2^31
-   * sequence numbers below one parent. Delete or close something, raise the quota, send more
-   * slowly, or use another parent.
+   * A quota or limit is exhausted: of storage, of the tree's size, of unsent data, of open
+   * channels, or of the 2^31 sequence numbers below one parent. Delete or close something, raise
+   * the quota or `treeBytesMax`, send more slowly, or use another parent.
    */
   QuotaExceeded: -125,
   /**
@@ -147,8 +147,9 @@ export type LocalCode =
    */
   | 'StillRunning'
   /**
-   * Other members, or the stored log, have another secret for this ensemble, or none. Compare the
-   * secrets.
+   * Other members, or the stored log, have another secret for this ensemble, or none, or a client's
+   * link is outdated. Use that secret, another name or a new link, which all leave stored data as
+   * it is.
    */
   | 'WrongSecret'
   /**

@@ -102,7 +102,10 @@ export async function findOrCreate<T extends object>(
     // the old one. So check whether a signaling server stores a log under our secret.
     const ensemble = found === 'otherSecret' ? ((await setup.storedEnsemble?.().catch(swallow(null))) ?? found) : found
     if (ensemble === 'otherSecret')
-      throw new KeeperError('WrongSecret', `Others use the name "${setup.name}" with another secret, or without one.`)
+      throw new KeeperError(
+        'WrongSecret',
+        `Others use the name "${setup.name}" with another secret, or without one. Use their secret, or another name.`,
+      )
     if (ensemble !== null) return ensemble
     const created = await create()
     if (typeof created !== 'number') return created
