@@ -1,4 +1,5 @@
 import { abortedBySignal, type KeeperError } from '../base/errors.ts'
+import { onAbort } from './abort.ts'
 import type { ClientState, StateChange } from './api.ts'
 import { microtask } from './microtask.ts'
 
@@ -38,7 +39,7 @@ export class StateListeners {
       }
       const abort = (): void => settle(abortedBySignal(signal))
       if (signal?.aborted) return abort()
-      signal?.addEventListener('abort', abort)
+      if (signal !== undefined) onAbort(signal, abort)
       this.#waiting.add(settle)
     })
   }
