@@ -107,7 +107,9 @@ test('a burst of creates below missing parents keeps its order, and takes as lon
   const timeOf = async (count: number): Promise<number> => {
     const start = tabs.server.now
     const options = { mode: 'persistentSequential', parents: true } as const
-    const created = await tabs.until(Promise.all(range(count).map(() => keeper.create(`/${count}/log/`, null, options))))
+    const created = await tabs.until(
+      Promise.all(range(count).map(() => keeper.create(`/${count}/log/`, null, options))),
+    )
     const paths = created.map(({ path }) => path)
     expect(paths).toEqual(paths.toSorted())
     return tabs.server.now - start
