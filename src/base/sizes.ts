@@ -127,9 +127,10 @@ export const watchesBytesMax = 256 * 1024 * 1024
 
 /**
  * The default size of the tree from which a replica refuses its clients' new data and tasks (see
- * tree/size-limit.ts). A million small nodes take two thirds of it.
+ * tree/size-limit.ts). A million small nodes fit, and a tree of tasks stays below a heap of
+ * 2 GiB.
  */
-export const treeBytesMax = 1_000_000_000
+export const treeBytesMax = 750_000_000
 
 /**
  * The total size of the replies that are cached for one session, to answer retried writes (see

@@ -4,7 +4,7 @@ import { expect, test } from './fixtures.ts'
 import { open } from './in-page.ts'
 
 /** The cap on each heap, in MiB. Without a limit on the tree, adding tasks reaches it. */
-const HEAP_MIB = 128
+const HEAP_MIB = 64
 const TREE_BYTES = 8_000_000
 
 test('under a cap on memory, a page that adds without end is refused, drains its queue, and continues', async ({
@@ -24,13 +24,11 @@ test('under a cap on memory, a page that adds without end is refused, drains its
     const refusal = await page.evaluate(async () => {
       const queue = window.keeper.queue('q')
       await queue.configure({ keep: 0 })
-      for (let added = 0; ; added += 100) {
-        try {
-          await queue.addAll(Array.from({ length: 100 }, (_, at) => ({ name: 'count', input: added + at })))
-        } catch (error) {
-          const { code, message } = error as { code: string; message: string }
-          return { code, message, waiting: (await queue.stats()).waiting, notices: window.notices }
-        }
+      for (let waiting = 0; ; ) {
+        const adds = await Promise.allSettled(Array.from({ length: 200 }, (_, at) => queue.add('count', waiting + at)))
+        const errors = adds.flatMap((add) => (add.status === 'rejected' ? [add.reason] : []))
+        waiting += adds.length - errors.length
+        if (errors.length > 0) return { code: errors[0].code, message: errors[0].message, waiting }
       }
     })
     expect(refusal).toMatchObject({ code: 'QuotaExceeded', message: expect.stringContaining('treeBytesMax') })
