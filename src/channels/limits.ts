@@ -10,6 +10,8 @@ const HEAD_BYTES: number = 16 * 1024
 export const TO_ALL_BYTES_MAX: number = 1024 * 1024 + HEAD_BYTES
 export const TO_ONE_BYTES_MAX: number = 8 * 1024 * 1024 + HEAD_BYTES
 export const SHARED_BYTES_MAX: number = 16 * 1024
+/** The size of the zxid that a page puts in front of a message, on top of the maximum sizes. */
+export const STAMP_BYTES = 8
 /**
  * The most bytes in flight on one link. This bounds how long channel traffic can delay the
  * replicas' heartbeats and writes, which use the same connection.

@@ -1,6 +1,6 @@
 import { concat, EMPTY } from '../base/bytes.ts'
 import type { SessionId } from '../base/ids.ts'
-import { REPORT_BYTES, TO_ALL_BYTES_MAX, TO_ONE_BYTES_MAX } from './limits.ts'
+import { REPORT_BYTES, STAMP_BYTES, TO_ALL_BYTES_MAX, TO_ONE_BYTES_MAX } from './limits.ts'
 import type { NodeId, Part, Shared } from './messages.ts'
 
 /** The signed difference between two sequence numbers, which wrap around at 2^32. */
@@ -107,8 +107,8 @@ export class RemoteStream {
   /** True if the page has a newer shared value, which was lost in transit. */
   isStale = false
   /** The incoming broadcasts of the other page, and its direct messages to this one. */
-  readonly toAll = new Incoming(TO_ALL_BYTES_MAX)
-  readonly toThis = new Incoming(TO_ONE_BYTES_MAX)
+  readonly toAll = new Incoming(STAMP_BYTES + TO_ALL_BYTES_MAX)
+  readonly toThis = new Incoming(STAMP_BYTES + TO_ONE_BYTES_MAX)
   /**
    * The direct messages that this page has sent to the other: the last sequence number, and the
    * total bytes.

@@ -75,7 +75,7 @@ test("a popup's result arrives although it closes right after posting", async ({
   await printedBy(opener).toEqual(['1', '2', '3'])
 })
 
-test('after a sync, every tab reads the write that a message names', async ({ tabs }) => {
+test('every tab reads the write that a message names', async ({ tabs }) => {
   const pages = await tabs(3)
   for (const page of pages) await open(page, 'app')
   await settled(pages)

@@ -49,7 +49,7 @@ export class Page {
     this.session = session as SessionId
     this.host = host
     const sessions = {
-      client: { sessionId: this.session },
+      client: { sessionId: this.session, newestZxid: 0 },
       connected: async () => undefined,
       onState: (listener: (change: StateChange) => void) => {
         this.#listener = listener
