@@ -49,3 +49,13 @@ export function attendSessions(
   sessions.onState(attend)
   if (sessionId === NO_SESSION) attend(sessions)
 }
+
+/** Returns a signal that aborts when the keeper of these sessions is closed. */
+export function untilClosed(sessions: Pick<Sessions, 'state' | 'onState'>): AbortSignal {
+  if (sessions.state === 'closed') return AbortSignal.abort()
+  const closed = new AbortController()
+  sessions.onState(({ state }) => {
+    if (state === 'closed') closed.abort()
+  })
+  return closed.signal
+}

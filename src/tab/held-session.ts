@@ -1,7 +1,7 @@
 import type { EnsembleId } from '../base/ids.ts'
 import { sessionLock } from '../base/liveness-locks.ts'
 import { holdLock } from './page-locks.ts'
-import { forgetSessions, markHidden, markOf, markSession, type SessionMark } from './session-marks.ts'
+import { disownSession, forgetSessions, markHidden, markOf, markSession, type SessionMark } from './session-marks.ts'
 
 /**
  * A session of this page, with the Web Lock that shows that the page is alive. When the lock
@@ -58,6 +58,11 @@ export class HeldSession {
   /** True if the record shows that another page has ended the session. */
   get wasEnded(): boolean {
     return this.isMarked && (markOf(this.#lock) ?? 'ending') === 'ending'
+  }
+
+  /** Leaves the record to the next keeper, because this one is closed. */
+  disown(): void {
+    disownSession(this.#lock)
   }
 
   /**

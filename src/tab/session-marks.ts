@@ -80,7 +80,13 @@ export function forgetSessions(locks: readonly string[]): void {
 }
 
 /** Removes the record of a session of this page, whose `id` has 16 hexadecimal digits. */
-export const forgetOwnSession = (id: string): void => forgetSessions([...own].filter((lock) => lock.endsWith(id)))
+export const forgetOwnSession = (id: string): void => forgetSessions(sessionLocks().filter((lock) => lock.endsWith(id)))
+
+/**
+ * Treats the session of a closed keeper like that of a page that has left. The next keeper of its
+ * ensemble, also in this page, ends it if that is still necessary, and removes its record.
+ */
+export const disownSession = (lock: string): void => void own.delete(lock)
 
 /**
  * Returns the recorded sessions of this browser's other pages. Some of those pages may still be
@@ -96,9 +102,11 @@ export function marksOfOthers(ensemble: EnsembleId): readonly (readonly [string,
   return locks.sort().map((lock) => [lock.slice(prefix.length), markOf(lock)])
 }
 
-function locksOfOthers(): readonly string[] {
+const locksOfOthers = (): readonly string[] => sessionLocks().filter((lock) => !own.has(lock))
+
+function sessionLocks(): readonly string[] {
   const keys = inStorage((storage) => Array.from({ length: storage.length }, (_, at) => storage.key(at) ?? ''))
-  return (keys ?? []).filter((lock) => isSessionLock(lock) && !own.has(lock))
+  return (keys ?? []).filter(isSessionLock)
 }
 
 function isSessionLock(name: string): boolean {

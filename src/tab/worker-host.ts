@@ -52,6 +52,7 @@ type Calls = Omit<ReplicaService, 'hello' | 'start' | 'leave'>
 export class WorkerHost {
   readonly #worker: Worker
   readonly #service: Comlink.Remote<Answering<ReplicaService>>
+  readonly #releaseService: () => void
   /**
    * A proxy for the worker's methods. Ports and data channels among the arguments, or their
    * properties, are transferred before the call returns.
@@ -87,7 +88,9 @@ export class WorkerHost {
   private constructor(worker: Worker) {
     this.#worker = worker
     this.#directPort = isWebKit() ? directPorts(worker) : null
-    this.#service = withKeptMethods(Comlink.wrap<Answering<ReplicaService>>(worker))
+    const { service, release } = serviceOf(worker)
+    this.#service = service
+    this.#releaseService = release
     let uncaught: Error | undefined
     worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       if (data?.uncaught) uncaught = restoreThrown(data.uncaught)
@@ -234,7 +237,7 @@ export class WorkerHost {
       // held, before any answer could arrive. So busy-wait briefly to let the worker send its last
       // messages, and then terminate it. Whatever it has not sent by then is lost, as in a crash.
       for (const until = performance.now() + SUSPEND_HOLD_MS; performance.now() < until; );
-      this.#worker.terminate()
+      this.#endWorker()
       return { sent: Promise.resolve(), ended: Promise.resolve() }
     }
     // The browser may freeze the page and its worker before the worker is done. The worker
@@ -242,7 +245,7 @@ export class WorkerHost {
     const late = new Promise((resolve) => {
       onPageEvent('pageshow', () => setTimeout(resolve, WORKER_EXIT_MS), { once: true })
     })
-    return { sent, ended: Promise.race([left, late]).then(() => this.#worker.terminate()) }
+    return { sent, ended: Promise.race([left, late]).then(() => this.#endWorker()) }
   }
 
   /**
@@ -299,8 +302,13 @@ export class WorkerHost {
   }
 
   #end(error: KeeperError): void {
-    this.#worker.terminate()
+    this.#endWorker()
     this.#abandon(error)
+  }
+
+  #endWorker(): void {
+    this.#worker.terminate()
+    this.#releaseService()
   }
 
   /** Stops listening to the worker and rejects all calls, without terminating it. */
@@ -349,12 +357,25 @@ export const noticeCode = (error: KeeperError): TabNotice['code'] =>
     : 'WorkerFailed'
 
 /**
- * Comlink creates a proxy with a finalizer for each property access, and Chromium evicts a page
- * from the back/forward cache if a finalizer runs there. So each method's proxy is kept and reused.
+ * Returns the proxy for a worker's methods. Comlink creates a proxy with a finalizer for each
+ * property access, and Chromium evicts a page from the back/forward cache if a finalizer runs there.
+ * So each method's proxy is kept and reused.
+ *
+ * `release` removes the finalizers, once the worker is terminated. Each of them holds the worker,
+ * whose listeners hold the proxies and the keeper, so nothing could be collected otherwise. Later
+ * calls get no answer, as from any terminated worker.
  */
-function withKeptMethods<T extends object>(remote: T): T {
-  const methods = new Map<PropertyKey, unknown>()
-  return new Proxy({} as T, {
-    get: (_, name) => methods.get(name) ?? methods.set(name, Reflect.get(remote, name)).get(name),
-  })
+function serviceOf(worker: Worker): { service: Comlink.Remote<Answering<ReplicaService>>; release: () => void } {
+  let remote: Comlink.ProxyMethods | null = Comlink.wrap(worker)
+  const methods = new Map<PropertyKey, Comlink.ProxyMethods>()
+  const get = (_: object, name: PropertyKey): unknown => {
+    if (remote === null) return () => new Promise(() => undefined)
+    return methods.get(name) ?? methods.set(name, Reflect.get(remote, name)).get(name)
+  }
+  const release = (): void => {
+    for (const proxy of [...methods.values(), remote]) proxy?.[Comlink.releaseProxy]()
+    methods.clear()
+    remote = null
+  }
+  return { service: new Proxy({}, { get }) as Comlink.Remote<Answering<ReplicaService>>, release }
 }

@@ -29,9 +29,9 @@ export function watchVisibility(tell: (hidden: boolean) => void, signal: AbortSi
  * Tracks the page's lifecycle state (Page Lifecycle; HTML 7.4). The state is `frozen` from the
  * event `freeze` or `pagehide` until `resume` or `pageshow`, which may never come. Otherwise it is
  * `hidden` or `visible`. The result also has `watchLeaving`, which detects that the user is
- * navigating away.
+ * navigating away. Tracking ends when `until` aborts.
  */
-export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof watchLeaving } {
+export function pageLifecycle(until: AbortSignal): PageLifecycle & { readonly watchLeaving: typeof watchLeaving } {
   let frozen = false
   const changes = new EventTarget()
   const become = (state: boolean) => () => {
@@ -39,9 +39,9 @@ export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof
     changes.dispatchEvent(new Event('change'))
   }
   for (const type of ['visibilitychange', 'online', 'offline'] as const)
-    onPageEvent(type, () => changes.dispatchEvent(new Event('change')))
-  for (const type of ['freeze', 'pagehide'] as const) onPageEvent(type, become(true))
-  for (const type of ['resume', 'pageshow'] as const) onPageEvent(type, become(false))
+    onPageEvent(type, () => changes.dispatchEvent(new Event('change')), { signal: until })
+  for (const type of ['freeze', 'pagehide'] as const) onPageEvent(type, become(true), { signal: until })
+  for (const type of ['resume', 'pageshow'] as const) onPageEvent(type, become(false), { signal: until })
   return {
     get state(): PageState {
       return frozen ? 'frozen' : document.visibilityState === 'hidden' ? 'hidden' : 'visible'

@@ -14,7 +14,11 @@ const nothing = (): void => undefined
 
 /** The scene links the workers itself, and calls need no serialization. */
 const STAND_INS = {
-  wrap: (worker: { readonly service: object }) => worker.service,
+  wrap: ({ service }: { readonly service: object }) => {
+    for (const proxy of [...Object.values(service), service]) Object.assign(proxy, { release: nothing })
+    return service
+  },
+  releaseProxy: 'release',
   transfer: (value: unknown) => value,
   setUpSignaling: async () => ({ acrossBrowsers: false, key: null, end: nothing }),
   Member: class {

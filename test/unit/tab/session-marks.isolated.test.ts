@@ -34,6 +34,15 @@ test('a page learns of the sessions of other pages until they are forgotten, and
   expect((await page()).sessionsOfOthers()).toEqual([])
 })
 
+test("a closed keeper's record is left to the next keeper of the same page, and a sign-out still removes it", async () => {
+  const marks = await page()
+  marks.markSession(LOCK, 'left')
+  marks.disownSession(LOCK)
+  expect(marks.sessionsOfOthers()).toEqual([{ lock: LOCK, left: true }])
+  marks.forgetOwnSession('0'.repeat(16))
+  expect(marks.markOf(LOCK)).toBeNull()
+})
+
 test('a page that may not use localStorage learns of no sessions', async () => {
   vi.stubGlobal('localStorage', undefined)
   const { markSession, sessionsOfOthers } = await page()

@@ -88,3 +88,25 @@ test('a page does not retain the responses of its worker in memory', async () =>
   expect(await stillHeld(answers)).toBeLessThan(3)
   host.terminate()
 })
+
+test('a host is collected once its worker is terminated, also with a call that has no answer', async () => {
+  const startAndEnd = async (): Promise<WeakRef<object>> => {
+    const { port1, port2 } = new MessageChannel()
+    const inspect = () => new Promise(() => undefined)
+    expose(answering({ hello: async () => undefined, start: async () => ({}), inspect }), port2)
+    const worker = Object.assign(port1, { terminate: () => port1.close() }) as unknown as Worker
+    const [host] = await WorkerHost.start(
+      () => worker,
+      { ensemble: 'e', create: 'auto', voters: 3 },
+      undefined,
+      () => undefined,
+    )
+    const unanswered = host.replica.inspect()
+    host.terminate()
+    for (const call of [unanswered, host.replica.inspect()]) expect(await call.catch(({ code }) => code)).toBe('Closed')
+    return new WeakRef(host)
+  }
+  const hosts: WeakRef<object>[] = []
+  for (let i = 0; i < 20; i++) hosts.push(await startAndEnd())
+  expect(await stillHeld(hosts)).toBeLessThan(3)
+})
