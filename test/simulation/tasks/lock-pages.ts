@@ -3,7 +3,7 @@ import type { Op } from '../../../src/client/api.ts'
 import { Counter } from '../../../src/recipes/counter.ts'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import { Election } from '../../../src/recipes/election.ts'
-import type { FencingToken } from '../../../src/recipes/hold.ts'
+import { type FencingToken, LockLostError } from '../../../src/recipes/hold.ts'
 import { Locks } from '../../../src/recipes/locks.ts'
 import { ensureNode } from '../../../src/recipes/nodes.ts'
 import { Semaphore } from '../../../src/recipes/semaphore.ts'
@@ -111,8 +111,14 @@ export class LockPages {
     const kind = this.#random.int(0, 9)
     if (kind === 0) {
       this.#votesTried++
-      await new Counter(page, VOTES).add(1)
-      this.#votes++
+      try {
+        await new Counter(page, VOTES).add(1)
+        this.#votes++
+      } catch (error) {
+        if (!(error instanceof LockLostError)) throw error
+        // The page's other request has lost its hold. A refused vote must not be counted.
+        this.#votesTried--
+      }
     } else if (kind === 1) {
       this.#seen.revoked++
       await locks.revoke(name, { grace: this.#random.pick([0, 100]) })
