@@ -56,9 +56,10 @@ export class Section implements FencedSection {
     }
     this.hold = { ...opened.hold, release, [Symbol.asyncDispose]: release }
     const lost = (): void => {
+      // Closing the keeper gives up its holds on purpose, and its writes report that it is closed.
+      if (client.state === 'closed') return
       this.#lostAt = clock.now()
-      // Closing the keeper gives up its holds on purpose.
-      if (!this.#isDeleting && client.state !== 'closed') this.#loss.abort(opened.gone.reason)
+      if (!this.#isDeleting) this.#loss.abort(opened.gone.reason)
     }
     if (opened.gone.aborted) lost()
     opened.gone.addEventListener('abort', lost)

@@ -234,7 +234,13 @@ test('two of three voters freeze: the third gets their locks, and they return wi
   await holder.freeze()
   await other.freeze()
   await takeLock(visible)
-  expect(await resume(holder)).toEqual({ live: [], write: 'done' })
+  expect(await resume(holder)).toEqual({
+    live: [],
+    write: expect.stringMatching(/^LockLostError: .*the lock "default"/),
+  })
+  await holder.page.evaluate(async () => {
+    for (const lost of Object.values(window.lockHolds)) await lost.release()
+  })
   await other.thaw()
   for (const [at, tab] of tabs.entries()) expect(await count(tab)).toBe(at + 1)
 })

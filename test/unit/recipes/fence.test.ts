@@ -196,6 +196,12 @@ test('losing one of several permits refuses no write, but rejects its request', 
   expect(await tabs.until(writes)).toMatchObject([{}, {}, 'AbortError'])
 })
 
+test('the writes of a keeper that was closed with a hold reject with Closed', async () => {
+  await enter(request)
+  await tabs.until(keeper.close())
+  expect(new Set(await tabs.until(Promise.all(blindWrites().map(codeOf))))).toEqual(new Set(['Closed']))
+})
+
 test('results and errors under a lock are those of a write without one', async () => {
   const calls = async (): Promise<unknown[]> => {
     const shown = (call: Promise<unknown>) =>
