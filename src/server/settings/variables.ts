@@ -54,4 +54,4 @@ export function checkVariables(env: object, options: readonly string[], source: 
  * a `=` for the key, including comments and lines that lack a `=`.
  */
 const namesIn = (key: string): Iterable<RegExpExecArray> =>
-  key.replace(/#.*/g, '').matchAll(/(?<![\w.-])([a-z]+)[_.-]([\w.-]+)/gi)
+  key.replace(/#.*/g, '').matchAll(/(?<![\w.-])(tab[_.-]keeper|[a-z]+)[_.-]([\w.-]+)/gi)

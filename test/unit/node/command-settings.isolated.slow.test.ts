@@ -133,6 +133,7 @@ describe('a signaling server does not start without its token', () => {
   test.each([
     [{ '\ufffd\ufffdT': '' }, /UTF-8/],
     [{ TABKEPER_TOKEN: 'hunter2' }, /mean TABKEEPER_TOKEN/],
+    [{ TAB_KEEPER_TOKEN: 'hunter2' }, /mean TABKEEPER_TOKEN/],
     [{ tabkeeper_token: 'hunter2' }, /mean TABKEEPER_TOKEN/],
     [{ 'set TABKEEPER_TOKEN': 'hunter2' }, /TABKEEPER_TOKEN=VALUE/],
     [{ 'TABKEEPER_TOKEN: hunter2\nPORT': '1' }, /TABKEEPER_TOKEN=VALUE/],
@@ -154,7 +155,30 @@ describe('a signaling server does not start without its token', () => {
     writeFileSync(file, text, 'utf16le')
     await expect(checkEnvironmentFiles(['--env-file', file])).rejects.toEqual(refusal(file, /UTF-8/))
     writeFileSync(file, text)
-    await checkEnvironmentFiles(['--env-file', file])
+    await checkEnvironmentFiles(['--env-file', file], { TABKEEPER_TOKEN: 'word' })
+  })
+
+  /** Checks a file against the environment that Node really makes of it. */
+  function checkFile(text: string): Promise<void> {
+    const file = join(folder(), 'env')
+    writeFileSync(file, text)
+    const flag = `--env-file=${file}`
+    const { stdout } = spawnSync(process.execPath, [flag, '-p', 'JSON.stringify(process.env)'], { env: {} })
+    return checkEnvironmentFiles([flag], JSON.parse(String(stdout)))
+  }
+
+  test.each([
+    'PORT=1\nTABKEEPER_TOKEN: hunter2\n',
+    'PORT=1\r\nexport TABKEEPER_TOKEN hunter2\r\n',
+    'NODE_ENV=productionTABKEEPER_TOKEN=hunter2\n',
+    'A="unclosed\nTABKEEPER_TOKEN=hunter2\nB="b"\n',
+  ])('if Node skips it in the file %j', async (text) => {
+    await expect(checkFile(text)).rejects.toEqual(refusal('TABKEEPER_TOKEN', /^(?!.*hunter2).*TABKEEPER_TOKEN=VALUE/))
+  })
+
+  test('but accepts a file that only mentions variables', async () => {
+    const lines = ['# TABKEEPER_TOKEN=a', 'A=b # TABKEEPER_KEEP=c', 'VITE_TABKEEPER_ICE=d', 'E=$TABKEEPER_DATA']
+    await expect(checkFile([...lines, '  ', 'TABKEEPER_PATH = /f', ''].join('\r\n'))).resolves.toBeUndefined()
   })
 
   test('if the lines of its file end with CR', () => {
