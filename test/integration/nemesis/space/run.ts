@@ -36,6 +36,8 @@ const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
   three: { tabs: [3, 3], quota: 40e6, items: 600 },
   closed: { tabs: [3, 1], quota: 40e6, items: 600 },
   brim: { tabs: [1, 1], quota: 60e6, items: 1500, spareAfterwards: 2.5e6 },
+  'brim-low': { tabs: [1, 1], quota: 60e6, items: 1500, spareAfterwards: 1.4e6 },
+  'brim-lowest': { tabs: [1, 1], quota: 60e6, items: 1500, spareAfterwards: 0.5e6 },
   server: { tabs: [1, 1], quota: 25e6, items: 400, hasServer: true },
   'drain-one': { tabs: 1, quota: 20e6 },
   'drain-three': { tabs: 3, quota: 27e6 },
@@ -44,6 +46,8 @@ const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
 }
 /** What may remain after the deletion, in bytes. */
 const REMAINDER = 8e6
+/** With fewer free bytes no worker can register, so the page only deletes. */
+const WORKER_BYTES = 2e6
 
 type Operations = typeof import('./page.ts')
 
@@ -104,7 +108,8 @@ async function drain(browser: Puppets, scene: DrainScene): Promise<string> {
 async function play(browser: Puppets, scene: Scene, server: Server): Promise<string> {
   const start = async (count: number, quota = scene.quota): Promise<[Page, ...Page[]]> => {
     const pages = await openTabs(browser, quota, count, server)
-    await Promise.all(pages.map((page) => call(page, 'work')))
+    if (quota === scene.quota || (scene.spareAfterwards ?? 0) >= WORKER_BYTES)
+      await Promise.all(pages.map((page) => call(page, 'work')))
     return pages
   }
   const before = await start(scene.tabs[0])
