@@ -14,12 +14,15 @@ const CORS = {
   'access-control-expose-headers': 'retry-after',
 }
 
-/** Replies that would break a table or run in a spreadsheet, each with its cell in the saved file. */
+/** Replies that a spreadsheet would split, run or convert, each with its cell in the saved file. */
 const AWKWARD: Readonly<Record<string, readonly [reply: string, cell: string]>> = {
-  'row 10': ['a\tb\r\n"Grüße"', '"a\tb\r\n""Grüße"""'],
+  'row 10': ['a\tb\r\n"Grüße"', `"'a\tb\r\n""Grüße"""`],
   'row 11': ['=SUM(A1:A9)', `"'=SUM(A1:A9)"`],
   'row 12': ['- a list', `"'- a list"`],
   'row 13': ['007', `"'007"`],
+  'row 14': ['March 1', `"'March 1"`],
+  'row 15': ['1e5', `"'1e5"`],
+  'row 16': ['true', `"'true"`],
 }
 
 /**
@@ -62,7 +65,7 @@ const fileOf = (rows: readonly string[]): string =>
   rows
     .map((row) => Number(row.slice(4)))
     .sort((a, b) => a - b)
-    .reduce((file, n) => `${file}${n}\t${AWKWARD[`row ${n}`]?.[1] ?? `"ROW ${n}"`}\n`, '\ufeff')
+    .reduce((file, n) => `${file}${n}\t${AWKWARD[`row ${n}`]?.[1] ?? `"'ROW ${n}"`}\n`, '\ufeff')
 
 test('the program of the API guide obeys its rate and a 429, stops, saves, and pays for each row once', async ({
   tabs,
