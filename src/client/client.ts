@@ -21,7 +21,6 @@ import type {
   ZnodeClient,
 } from './api.ts'
 import { checkAcl, checkData, checkObject, checkPath, checkSignal, checkVersion, refuse, showAcl } from './arguments.ts'
-import { requeueOf } from './before-close.ts'
 import { Chroot } from './chroot.ts'
 import { copyArgument } from './copy.ts'
 import { type Created, CreatesIfMissing, checkIfMissing, createNode } from './create.ts'
@@ -29,9 +28,8 @@ import type { Connector } from './frame-pipe.ts'
 import type { KeyAuth, KeyPair } from './key-auth.ts'
 import { MissingParents } from './missing-parents.ts'
 import type { CallGate, CheckNames, ClientOptions, OptionsKind } from './options.ts'
-import { ownedNodes } from './owned-nodes.ts'
 import { failure, Requests } from './requests.ts'
-import { openScope } from './scope.ts'
+import { openScope, scopeOf } from './scope.ts'
 import { Session } from './session.ts'
 import { sessionError } from './session-error.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
@@ -88,8 +86,7 @@ export class Client implements ZnodeClient {
     this.#requests = new Requests((call, request) =>
       this.#gate === undefined ? this.#session.submit(call) : this.#gate.submit(call, request),
     )
-    openScope(this, options.previous)
-    ownedNodes.set(this, this.#requests.owned)
+    openScope(this, options.previous).owned = this.#requests.owned
     // `previous` is the client of an expired session, which this one replaces. This one inherits
     // its keys, credentials and watches.
     const { previous } = options
@@ -476,7 +473,7 @@ export class Client implements ZnodeClient {
       const end = { code, reason: typeof reason === 'string' ? reason : reason.message } as const
       const closeCall = this.#requests.prepare({ kind: 'closeSession' }, { write: true, read: () => undefined })
       const close = (): Promise<void> => this.#session.close(closeCall, closeCall.promise, end)
-      this.#closing = this.#gate?.closing(requeueOf.get(this))?.then(close) ?? close()
+      this.#closing = this.#gate?.closing(scopeOf(this).requeue)?.then(close) ?? close()
     }
     return this.#closing
   }

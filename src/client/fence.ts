@@ -5,7 +5,6 @@ import { hasCode, KeeperError } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Op, Stat, ZnodeClient } from './api.ts'
 import { scopeOf } from './scope.ts'
-import { waitingCalls } from './waiting-calls.ts'
 
 type ReadStat = (path: string) => Promise<Stat | null>
 
@@ -52,7 +51,7 @@ async function statOf(client: ZnodeClient, path: string): Promise<Stat | null> {
   const read = (current: ZnodeClient): Promise<Stat | null> => current.exists(path)
   for (;;) {
     try {
-      return await (waitingCalls.get(client)?.repeat(read, 'other') ?? read(client))
+      return await (scopeOf(client).keeper.waiting?.repeat(read, 'other') ?? read(client))
     } catch (error) {
       // The next read waits for the connection.
       if (!hasCode(error, 'ConnectionLoss')) throw error

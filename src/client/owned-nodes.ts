@@ -4,7 +4,6 @@ import { ERROR_CODES } from '../base/errors.ts'
 import type { MultiOp, MultiResult } from '../jute/multi.ts'
 import { CREATE_FLAGS } from '../jute/opcodes.ts'
 import { decodeResponse, type Request } from '../jute/protocol.ts'
-import type { ZnodeClient } from './api.ts'
 import type { PendingCall } from './call.ts'
 
 /**
@@ -28,9 +27,6 @@ const BOOKKEEPING = /^\/tk\/(?:marks|leases|q|job-writers|guests|dispatchers|fil
 const CLAIMABLE = /^\/tk\/(?:locks|semaphores|elections|shares|takers|barriers|groups|partitions|services)\//
 /** Nodes that another session deletes stay in the set, so its size needs a limit. */
 const PATHS_MAX = 10_000
-
-/** The owned nodes of each client. */
-export const ownedNodes: WeakMap<ZnodeClient, OwnedNodes> = new WeakMap()
 
 function createsOwned(op: Request | MultiOp): boolean {
   if (op.kind !== 'create' && op.kind !== 'create2') return false

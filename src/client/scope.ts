@@ -1,6 +1,10 @@
 // The owner of the state that belongs to one session or to one keeper. Recipe and queue objects are
 // cheap, and an application makes several for one name, so what they share cannot be their fields.
 import type { ZnodeClient } from './api.ts'
+import type { Requeue } from './before-close.ts'
+import type { HoldDeadline } from './hold-deadline.ts'
+import type { OwnedNodes } from './owned-nodes.ts'
+import type { WaitingCalls } from './waiting-calls.ts'
 
 /** State that lives as long as a session or a keeper. */
 class Scope {
@@ -17,11 +21,25 @@ class Scope {
 }
 
 /** The state of a keeper, which outlives its sessions. */
-export class KeeperScope extends Scope {}
+class KeeperScope extends Scope {
+  /** Undefined for a client that has only one session. */
+  waiting: WaitingCalls | undefined
+}
 
 /** The state of one session. */
-export class SessionScope extends Scope {
+class SessionScope extends Scope {
   readonly keeper: KeeperScope
+  /** The nodes by which the session may exclude others. */
+  owned: OwnedNodes | undefined
+  /** Undefined for a client without a replica of its own. */
+  holdDeadline: HoldDeadline | undefined
+  /** Set if the session runs tasks, so that the client needs no code of the queue. */
+  requeue: Requeue | undefined
+  /**
+   * The writes that were put off. `keeper.close()` calls these functions, and awaits them before it
+   * ends the session. Each must resolve promptly, also without a quorum.
+   */
+  readonly beforeClose: Set<() => Promise<unknown>> = new Set()
 
   constructor(keeper: KeeperScope) {
     super()

@@ -2,17 +2,16 @@
 // order in which they were made. A call of one request is simply made, and repeated in the next
 // session if it was not applied. A call of several writes cannot be repeated, so it starts only
 // once the page knows its session: it is connected, and the session has survived its last stop.
+
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError, onAbort } from './abort.ts'
 import type { ZnodeClient } from './api.ts'
 import type { Client } from './client.ts'
 import type { Clock } from './clock.ts'
 import { microtask } from './microtask.ts'
-import { type CallKind, ownedNodes } from './owned-nodes.ts'
+import type { CallKind } from './owned-nodes.ts'
+import { scopeOf } from './scope.ts'
 import type { StopDetector } from './stop-detector.ts'
-
-/** The waiting calls of the `Sessions` to which each client belongs. */
-export const waitingCalls: WeakMap<ZnodeClient, WaitingCalls> = new WeakMap()
 
 export type { CallKind }
 
@@ -41,7 +40,7 @@ interface Waiter {
 
 /** Returns the error for a write that was made in this client's session, if it must be refused. */
 export function refusalOfWrite(client: ZnodeClient, kind: CallKind = 'write'): KeeperError | null {
-  if (client.state !== 'lost' || ownedNodes.get(client)?.mayCountFor(kind) !== true) return null
+  if (client.state !== 'lost' || scopeOf(client).owned?.mayCountFor(kind) !== true) return null
   return new KeeperError(
     'SessionExpired',
     'the session has ended while this page held a lock or another ephemeral node',
@@ -130,7 +129,7 @@ export class WaitingCalls {
       // A write that was sent in an ended session would have an unknown outcome.
       if (isHeldBack) client.holdBack(this.#session.stops().latest)
       // A lock that is released after this call stops counting, but must still cover the write.
-      const isUnderHold = !isHeldBack && ownedNodes.get(client)?.countsFor(kind) === true
+      const isUnderHold = !isHeldBack && scopeOf(client).owned?.countsFor(kind) === true
       this.#running++
       try {
         if (previous === null) return await call(client)

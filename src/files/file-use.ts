@@ -2,8 +2,8 @@
 // ephemeral *reservation* node while a page is adding it, and a *record* node once a task uses it.
 import { hasCode } from '../base/errors.ts'
 import type { ReadOpResult, ZnodeClient } from '../client/api.ts'
-import { childrenOf, dataOrNull, deleteNode, type NodeData, readNodes } from '../recipes/nodes.ts'
-import { untilAnswered } from '../recipes/retry.ts'
+import { childrenOf, dataOrNull, deleteNode, type NodeData, readNodes } from '../client/retrying/nodes.ts'
+import { untilAnswered } from '../client/retrying/retry.ts'
 import { decodeRecord, type FileRecord, recordPath, reservationPath, userOf } from './records.ts'
 
 /** Whether a file that this browser stores is needed. */

@@ -5,8 +5,8 @@ import { fromUtf8, utf8 } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import type { ZnodeClient } from '../client/api.ts'
-import { childrenOf, dataOrNull, deleteNode, ensureNode } from '../recipes/nodes.ts'
-import { untilAnswered } from '../recipes/retry.ts'
+import { childrenOf, dataOrNull, deleteNode, ensureNode } from '../client/retrying/nodes.ts'
+import { untilAnswered } from '../client/retrying/retry.ts'
 import { decodeRecord, encodeRecord, recordPath } from './records.ts'
 
 /** The parent of the holders' ephemeral nodes. */

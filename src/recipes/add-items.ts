@@ -4,13 +4,13 @@
 
 import { hasCode } from '../base/errors.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
+import { AsyncMutex } from '../client/retrying/async-mutex.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
+import type { ExactlyOnceWriter } from '../client/retrying/exactly-once.ts'
+import { ensureNode } from '../client/retrying/nodes.ts'
+import { sessionIsOver } from '../client/retrying/retry.ts'
 import { scopeOf } from '../client/scope.ts'
 import { refusalOfWrite } from '../client/waiting-calls.ts'
-import { AsyncMutex } from './async-mutex.ts'
-import type { RecipeContext } from './context.ts'
-import type { ExactlyOnceWriter } from './exactly-once.ts'
-import { ensureNode } from './nodes.ts'
-import { sessionIsOver } from './retry.ts'
 
 /** The most items that one transaction adds. */
 const BATCH_MAX = 100

@@ -15,15 +15,11 @@ import type { Zxid } from '../base/zxid.ts'
 import { abortError } from '../client/abort.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
 import { refuse } from '../client/arguments.ts'
-import { pinSession } from './across-sessions.ts'
-import { inKnownSession, repeatable } from './after-stop.ts'
-import { checkWhole } from './arguments.ts'
-import { startInTurn } from './call-order.ts'
-import { nonce, type RecipeContext } from './context.ts'
-import { type WaitOptions, waitSignal } from './deadline.ts'
-import { fromJson } from './json.ts'
-import { untilGone, untilTrue, type Watch } from './node-change.ts'
-import { toNodeName } from './node-name.ts'
+import { pinSession } from '../client/retrying/across-sessions.ts'
+import { inKnownSession, repeatable } from '../client/retrying/after-stop.ts'
+import { startInTurn } from '../client/retrying/call-order.ts'
+import { nonce, type RecipeContext } from '../client/retrying/context.ts'
+import { untilGone, untilTrue, type Watch } from '../client/retrying/node-change.ts'
 import {
   childrenOf,
   dataOrNull,
@@ -32,8 +28,12 @@ import {
   deleteNode,
   ensureNode,
   findCreated,
-} from './nodes.ts'
-import { settleOutcome, untilAnswered } from './retry.ts'
+} from '../client/retrying/nodes.ts'
+import { settleOutcome, untilAnswered } from '../client/retrying/retry.ts'
+import { checkWhole } from './arguments.ts'
+import { type WaitOptions, waitSignal } from './deadline.ts'
+import { fromJson } from './json.ts'
+import { toNodeName } from './node-name.ts'
 
 export const BARRIERS_ROOT = '/tk/barriers'
 

@@ -1,10 +1,10 @@
 import { Opaque } from '../base/opaque.ts'
 import { refuse } from '../client/arguments.ts'
 import type { Clock } from '../client/clock.ts'
+import { AsyncMutex } from '../client/retrying/async-mutex.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
 import { checkWhole } from './arguments.ts'
-import { AsyncMutex } from './async-mutex.ts'
 import { Cell } from './cell.ts'
-import type { RecipeContext } from './context.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
 
 export const COUNTERS_ROOT = '/tk/counters'

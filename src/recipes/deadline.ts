@@ -3,8 +3,8 @@ import { KeeperError } from '../base/errors.ts'
 import { abortError, onAbort } from '../client/abort.ts'
 import { isAmount, refuse } from '../client/arguments.ts'
 import type { Clock } from '../client/clock.ts'
+import { type Random, type RecipeContext, randomFraction } from '../client/retrying/context.ts'
 import { checkWait, WAIT } from './arguments.ts'
-import { type Random, type RecipeContext, randomFraction } from './context.ts'
 
 /** The options of a call that may wait. */
 export interface WaitOptions {

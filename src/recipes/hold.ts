@@ -4,14 +4,12 @@ import { confirmEvery, connectedLimit } from '../base/hold-timeouts.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { unlessAborted } from '../client/abort.ts'
 import type { CallOptions, Op, Stat, WatchEvent, ZnodeClient } from '../client/api.ts'
-import { holdDeadlines } from '../client/hold-deadline.ts'
-import { ownedNodes } from '../client/owned-nodes.ts'
+import { noteReleased } from '../client/retrying/after-stop.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
+import { deleteEphemeral } from '../client/retrying/nodes.ts'
+import { sessionEnd, settleOutcome, untilAnswered } from '../client/retrying/retry.ts'
 import { scopeOf } from '../client/scope.ts'
-import { noteReleased } from './after-stop.ts'
-import type { RecipeContext } from './context.ts'
 import type { LockMode } from './lock-queue.ts'
-import { deleteEphemeral } from './nodes.ts'
-import { sessionEnd, settleOutcome, untilAnswered } from './retry.ts'
 
 /**
  * Why a lock is no longer held.
@@ -209,7 +207,7 @@ export async function openHold(
     else if (!gone.signal.aborted && released === null)
       look().catch((error: unknown) => vanish(hasCode(error, 'NoNode') ? 'revoked' : 'lost'))
   }
-  const deadline = policy === undefined ? holdDeadlines.get(client) : undefined
+  const deadline = policy === undefined ? scopeOf(client).holdDeadline : undefined
   let confirmation: Confirmation = {
     sentAt: grant.confirmedAt ?? Number.NEGATIVE_INFINITY,
     ageMax: confirmEvery(client.sessionTimeout),
@@ -254,7 +252,7 @@ export async function openHold(
     { signal: gone.signal },
   )
   lastUsed.confirmation = confirmation
-  ownedNodes.get(client)?.claim(path)
+  scopeOf(client).owned?.claim(path)
   deadline?.add(() => lose('suspended'), end.signal, age())
   const stop = (): void => {
     if (!end.signal.aborted) noteReleased(client, path)

@@ -6,12 +6,12 @@ import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { unlessAborted } from '../client/abort.ts'
 import type { Data, ZnodeClient } from '../client/api.ts'
+import { inTurn } from '../client/retrying/call-order.ts'
+import { nonce, type Random } from '../client/retrying/context.ts'
+import { childrenOf, deleteEphemeral, ensureNode } from '../client/retrying/nodes.ts'
+import { settleOutcome } from '../client/retrying/retry.ts'
 import { scopeOf } from '../client/scope.ts'
-import { inTurn } from './call-order.ts'
-import { nonce, type Random } from './context.ts'
 import { type LockMode, stealLock } from './lock-queue.ts'
-import { childrenOf, deleteEphemeral, ensureNode } from './nodes.ts'
-import { settleOutcome } from './retry.ts'
 
 /** The most nodes that one transaction creates. */
 const BATCH_MAX = 100

@@ -1,9 +1,9 @@
 import { Opaque } from '../base/opaque.ts'
 import { abortError } from '../client/abort.ts'
 import { refuse } from '../client/arguments.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
 import { checkWhole } from './arguments.ts'
 import { Cell } from './cell.ts'
-import type { RecipeContext } from './context.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
 
 export const LATCHES_ROOT = '/tk/latches'

@@ -10,10 +10,10 @@
  */
 import { swallow } from '../base/debug.ts'
 import type { Op, Stat } from '../client/api.ts'
-import type { RecipeContext } from './context.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
+import type { NodeData } from '../client/retrying/nodes.ts'
+import { untilAnswered } from '../client/retrying/retry.ts'
 import { fromJson } from './json.ts'
-import type { NodeData } from './nodes.ts'
-import { untilAnswered } from './retry.ts'
 
 /**
  * For this many milliseconds after a lease's end, the leader's clock alone can expire it, because

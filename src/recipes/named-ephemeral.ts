@@ -8,16 +8,15 @@ import { NO_SESSION } from '../base/ids.ts'
 import { parentOf } from '../base/paths.ts'
 import type { CreateMode, Data, ZnodeClient } from '../client/api.ts'
 import { warn } from '../client/known-options.ts'
-import { ownedNodes } from '../client/owned-nodes.ts'
+import { acrossSessions } from '../client/retrying/across-sessions.ts'
+import { noteReleased } from '../client/retrying/after-stop.ts'
+import { AsyncMutex } from '../client/retrying/async-mutex.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
+import { untilGone } from '../client/retrying/node-change.ts'
+import { dataOrNull, ensureNode } from '../client/retrying/nodes.ts'
+import { sessionIsOver, settleOutcome, untilAnswered } from '../client/retrying/retry.ts'
 import { scopeOf } from '../client/scope.ts'
-import { acrossSessions } from './across-sessions.ts'
-import { noteReleased } from './after-stop.ts'
-import { AsyncMutex } from './async-mutex.ts'
-import type { RecipeContext } from './context.ts'
-import { untilGone } from './node-change.ts'
-import { dataOrNull, ensureNode } from './nodes.ts'
 import type { Content, OwnData } from './own-data.ts'
-import { sessionIsOver, settleOutcome, untilAnswered } from './retry.ts'
 
 /** The state that all NamedEphemeral objects of one session and path share. */
 interface Shared {
@@ -111,7 +110,7 @@ export class NamedEphemeral {
       }
       this.#isUncertain = false
       this.#shared.written = serial
-      if (this.#isExclusive) ownedNodes.get(client)?.claim(this.#path)
+      if (this.#isExclusive) scopeOf(client).owned?.claim(this.#path)
       return true
     }, signal)
   }

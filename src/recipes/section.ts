@@ -1,16 +1,16 @@
 // A *section* is the time in which a program works under a hold: until its callback settles, or it
 // calls `release`. client/fence.ts describes what that means for the page's writes.
+
 import { swallow } from '../base/debug.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
 import { type FencedSection, sectionsOf } from '../client/fence.ts'
-import { ownedNodes } from '../client/owned-nodes.ts'
-import { waitingCalls } from '../client/waiting-calls.ts'
-import type { RecipeContext } from './context.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
+import { settleOutcome } from '../client/retrying/retry.ts'
+import { scopeOf } from '../client/scope.ts'
 import { type Hold, LockLostError, type OpenedHold } from './hold.ts'
-import { settleOutcome } from './retry.ts'
 
 /**
  * How long a section refuses all blind writes after the page has learned of its loss, in
@@ -68,7 +68,7 @@ export class Section implements FencedSection {
   /** Makes the section fence the keeper's writes. Call it if the hold excludes other pages. */
   protect(): this {
     sectionsOf(this.#client).add(this)
-    ownedNodes.get(this.#client)?.leaveToFence(this.path)
+    scopeOf(this.#client).owned?.leaveToFence(this.path)
     return this
   }
 
@@ -118,7 +118,7 @@ export class Section implements FencedSection {
   surrender(): Promise<void> {
     if (this.#released !== null) return this.#released
     const { hold, gone, stop } = this.#opened
-    const isInDoubt = hold.signal.aborted || waitingCalls.get(this.#client)?.isClear() === false
+    const isInDoubt = hold.signal.aborted || scopeOf(this.#client).keeper.waiting?.isClear() === false
     const release = (): Promise<void> => {
       this.#isDeleting = true
       return hold.release()

@@ -2,8 +2,8 @@
 // `submitGuarded` would give them one after the other. No two may have the same id or key.
 import { hasCode } from '../base/errors.ts'
 import type { Op } from '../client/api.ts'
-import { readNodes } from '../recipes/nodes.ts'
-import { rethrowAsUncertain, settleOutcome, untilAnswered } from '../recipes/retry.ts'
+import { readNodes } from '../client/retrying/nodes.ts'
+import { rethrowAsUncertain, settleOutcome, untilAnswered } from '../client/retrying/retry.ts'
 import { needBuckets, readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'

@@ -1,6 +1,6 @@
 // Lists and reads the znodes of a queue's tasks and leases.
 import type { Stat, ZnodeClient } from '../client/api.ts'
-import { childrenOf, type NodeData, readNodes } from '../recipes/nodes.ts'
+import { childrenOf, type NodeData, readNodes } from '../client/retrying/nodes.ts'
 import { leasesOf } from '../task-model/queue-facts.ts'
 import { parseLease, type QueuePaths } from '../task-model/queue-paths.ts'
 import { readRecord, type TaskRecord } from '../task-model/records/task-record.ts'

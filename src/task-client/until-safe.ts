@@ -2,9 +2,9 @@
 // in two browsers, or no other browser takes it. A task that is done need not be safe.
 import { unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
+import { acrossSessions } from '../client/retrying/across-sessions.ts'
 import type { FileRef } from '../files/api.ts'
 import { limitConcurrency } from '../files/limit-concurrency.ts'
-import { acrossSessions } from '../recipes/across-sessions.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { TaskRecord } from '../task-model/records/task-record.ts'
 import { spareCopy } from '../task-model/values/file-holders.ts'

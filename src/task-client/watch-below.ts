@@ -1,7 +1,7 @@
 import type { WatchNotice } from '../client/api.ts'
+import type { RecipeContext } from '../client/retrying/context.ts'
+import { untilAnswered, untilConnected } from '../client/retrying/retry.ts'
 import type { StreamOptions } from '../client/watches.ts'
-import type { RecipeContext } from '../recipes/context.ts'
-import { untilAnswered, untilConnected } from '../recipes/retry.ts'
 
 /**
  * Calls `listener` with `resync` when a recursive watch is set, and then with each of its notices.

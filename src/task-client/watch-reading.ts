@@ -2,9 +2,9 @@
 // queue, or a part of its ReportBasis. While nothing changes, it reads nothing.
 import { unlessAborted } from '../client/abort.ts'
 import type { WatchNotice } from '../client/api.ts'
+import { forReads, pinSession } from '../client/retrying/across-sessions.ts'
+import { sessionIsOver } from '../client/retrying/retry.ts'
 import { FILES } from '../files/records.ts'
-import { forReads, pinSession } from '../recipes/across-sessions.ts'
-import { sessionIsOver } from '../recipes/retry.ts'
 import { WakeSignal } from '../recipes/wake-signal.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'

@@ -1,8 +1,8 @@
 import { hasCode } from '../base/errors.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
-import type { ZnodeClient } from '../client/api.ts'
-import type { NodeData } from '../recipes/nodes.ts'
-import { untilAnswered } from '../recipes/retry.ts'
+import type { NodeData } from '../client/retrying/nodes.ts'
+import { untilAnswered } from '../client/retrying/retry.ts'
+import { scopeOf } from '../client/scope.ts'
 import { readNode } from './nodes.ts'
 import type { QueueContext } from './queue-context.ts'
 import type { QueuePaths } from './queue-paths.ts'
@@ -35,7 +35,7 @@ interface Reading {
  */
 const VALID_FOR = 60_000
 
-const readings = new WeakMap<ZnodeClient, Reading>()
+const lastReading = (): { reading?: Reading } => ({})
 
 /**
  * Returns the time by the dispatcher's clock, because the page's own clock may be wrong.
@@ -58,7 +58,7 @@ export async function dispatcherTime(
   const since = ({ at }: Reading): number => clock.now() - at
   // A monotonic clock may stop while the machine sleeps. The wall clock does not.
   const hasSlept = (reading: Reading): boolean => Math.abs(wallTime() - reading.wall - since(reading)) > 1000
-  let reading = readings.get(client)
+  let reading = scopeOf(client).part(lastReading).reading
   if (reading === undefined || reading.zxid < term.zxid || since(reading) > VALID_FOR || hasSlept(reading)) {
     const waiting = new AbortController()
     const { signal } = waiting
@@ -69,7 +69,7 @@ export async function dispatcherTime(
     try {
       const { mzxid, mtime } = await untilAnswered(client, (call) => client.setData(paths.keys, null, call), signal)
       reading = { zxid: mzxid, time: mtime, at: clock.now(), wall: wallTime() }
-      readings.set(client, reading)
+      scopeOf(client).part(lastReading).reading = reading
     } catch (error) {
       // A page that cannot write falls back on its own clock.
       if (!hasCode(error, 'NoAuth', 'QuotaExceeded', 'Aborted')) throw error

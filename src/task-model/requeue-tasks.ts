@@ -1,7 +1,7 @@
 import { swallow } from '../base/debug.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { WithClient } from '../client/before-close.ts'
-import { dataOrNull, type NodeData } from '../recipes/nodes.ts'
+import { dataOrNull, type NodeData } from '../client/retrying/nodes.ts'
 import { queueOf } from './path-owners.ts'
 import { parseLease, QUEUES_ROOT, QueuePaths } from './queue-paths.ts'
 import { returnTasks } from './return-tasks.ts'

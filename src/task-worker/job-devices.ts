@@ -1,5 +1,5 @@
 // Finds out whether a job's items have been completed on this device, or only on others.
-import { readNodes } from '../recipes/nodes.ts'
+import { readNodes } from '../client/retrying/nodes.ts'
 import { taskIds } from '../task-model/job-nodes.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'

@@ -5,8 +5,8 @@ import { textOrEmpty } from '../../base/bytes.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
-import { dataOrNull } from '../../recipes/nodes.ts'
-import { untilAnswered } from '../../recipes/retry.ts'
+import { dataOrNull } from '../../client/retrying/nodes.ts'
+import { untilAnswered } from '../../client/retrying/retry.ts'
 
 const ROOT = '/tk'
 

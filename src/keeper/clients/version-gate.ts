@@ -17,9 +17,9 @@ import type { PendingCall } from '../../client/call.ts'
 import type { Client } from '../../client/client.ts'
 import { warnOnce } from '../../client/known-options.ts'
 import type { CallGate } from '../../client/options.ts'
+import { dataOrNull } from '../../client/retrying/nodes.ts'
+import { sessionIsOver } from '../../client/retrying/retry.ts'
 import type { Request } from '../../jute/protocol.ts'
-import { dataOrNull } from '../../recipes/nodes.ts'
-import { sessionIsOver } from '../../recipes/retry.ts'
 
 const ROOT = '/tk'
 const VERSION_NODE = `${ROOT}/version`

@@ -1,7 +1,7 @@
 // A timed pause is stored beside a queue's configuration, as the milliseconds that were left when
 // that node was written. It never sets `paused`, so it cannot end a manual pause.
 import { EMPTY, fromUtf8 } from '../../base/bytes.ts'
-import type { NodeData } from '../../recipes/nodes.ts'
+import type { NodeData } from '../../client/retrying/nodes.ts'
 import { inTerm, type TermStart } from '../task-facts.ts'
 
 export const PAUSE_MAX: number = 24 * 24 * 3600 * 1000

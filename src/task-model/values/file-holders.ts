@@ -1,9 +1,9 @@
 import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
+import { readNodes } from '../../client/retrying/nodes.ts'
 import type { CopyOptions, FileRef } from '../../files/api.ts'
 import { listHolders } from '../../files/holders.ts'
 import { decodeRecord, recordPath } from '../../files/records.ts'
-import { readNodes } from '../../recipes/nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { FilePart } from './file-part.ts'
 

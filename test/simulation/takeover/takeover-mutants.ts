@@ -106,6 +106,6 @@ export const TAKEOVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'woken-page-calls-in-its-old-session',
     "a woken page's recipes do not wait until it knows its session",
-    edit('recipes/after-stop', 'calls === undefined || calls.isClear() ? null : calls', 'null'),
+    edit('client/retrying/after-stop', 'calls === undefined || calls.isClear() ? null : calls', 'null'),
   ),
 ]

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
+import { sessionIsOver } from '../../../src/client/retrying/retry.ts'
 import { Election } from '../../../src/recipes/election.ts'
 import { Locks } from '../../../src/recipes/locks.ts'
 import { Group } from '../../../src/recipes/membership.ts'
 import { PlainQueue } from '../../../src/recipes/plain-queue.ts'
-import { sessionIsOver } from '../../../src/recipes/retry.ts'
 import { codeOf } from '../recipes/lossy.ts'
 import { Tabs } from '../recipes/tabs.ts'
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest'
 import type { ZnodeClient } from '../../../src/client/api.ts'
+import { ensureNode } from '../../../src/client/retrying/nodes.ts'
 import { findUses } from '../../../src/files/file-use.ts'
-import { ensureNode } from '../../../src/recipes/nodes.ts'
 import { Tabs } from '../recipes/tabs.ts'
 
 const tabs = new Tabs()

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
-import { ensureNode } from '../../../src/recipes/nodes.ts'
+import { ensureNode } from '../../../src/client/retrying/nodes.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { contentOf } from './content.ts'
 import { Browser, progressReports, upload } from './stage.ts'

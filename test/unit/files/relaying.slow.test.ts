@@ -1,9 +1,9 @@
 // Which browsers send a file that others fetch, on modelled lines in virtual time.
 import { expect, it } from 'vitest'
+import { childrenOf } from '../../../src/client/retrying/nodes.ts'
 import type { FileKeeper, OpenOptions } from '../../../src/files/api.ts'
 import { FILES } from '../../../src/files/records.ts'
 import { Upload } from '../../../src/files/upload.ts'
-import { childrenOf } from '../../../src/recipes/nodes.ts'
 import { timeOnLine } from '../../simulation/virtual-pool/photo-job.ts'
 import { type DeviceKit, VirtualPool } from '../../simulation/virtual-pool/virtual-pool.ts'
 import { zeros } from '../../simulation/virtual-pool/zero-files.ts'

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { childrenOf } from '../../../src/recipes/nodes.ts'
+import { childrenOf } from '../../../src/client/retrying/nodes.ts'
 import { taskIds } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { NonRetryable, NotOnThisDevice, RetryAfter } from '../../../src/task-model/task-error.ts'

@@ -2,7 +2,7 @@
 // shows what they hold. The sessions of the recorded pages, workers and dispatcher are still open.
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { fromUtf8 } from '../../../src/base/bytes.ts'
-import { childrenOf } from '../../../src/recipes/nodes.ts'
+import { childrenOf } from '../../../src/client/retrying/nodes.ts'
 import { taskIds } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { decodeNonce } from '../../../src/task-model/records/nonce.ts'

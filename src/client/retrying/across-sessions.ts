@@ -2,8 +2,8 @@
 // the page opens a new one with a new client. A recipe's context has the current `client`, and
 // `renewed`, which waits for the next session. These helpers run each attempt in one session, and
 // restart it in the next.
-import type { Zxid } from '../base/zxid.ts'
-import type { ZnodeClient } from '../client/api.ts'
+import type { Zxid } from '../../base/zxid.ts'
+import type { ZnodeClient } from '../api.ts'
 import { inKnownSession } from './after-stop.ts'
 import type { RecipeContext } from './context.ts'
 import { untilChange, type Watch } from './node-change.ts'

@@ -1,10 +1,10 @@
 // Node operations for the recipes. Most survive a lost connection through `untilAnswered`, which
 // retries a step once the client has reconnected.
-import { swallow } from '../base/debug.ts'
-import { hasCode } from '../base/errors.ts'
-import { parentOf } from '../base/paths.ts'
-import { unlessAborted } from '../client/abort.ts'
-import type { CreateMode, ReadOptions, Stat, ZnodeClient } from '../client/api.ts'
+import { swallow } from '../../base/debug.ts'
+import { hasCode } from '../../base/errors.ts'
+import { parentOf } from '../../base/paths.ts'
+import { unlessAborted } from '../abort.ts'
+import type { CreateMode, ReadOptions, Stat, ZnodeClient } from '../api.ts'
 import { sessionIsOver, settleOutcome, untilAnswered, untilConnected } from './retry.ts'
 
 /** A node as `getData` reads it. */

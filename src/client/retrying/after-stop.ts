@@ -3,13 +3,14 @@
 // session. So each public call begins with one of these functions, before it reads
 // `context.client`. They do nothing while the page knows its session, and nothing in a context that
 // is pinned to a session.
-import type { ZnodeClient } from '../client/api.ts'
-import { ownedNodes } from '../client/owned-nodes.ts'
-import { type CallKind, refusalOfWrite, type WaitingCalls, waitingCalls } from '../client/waiting-calls.ts'
+
+import type { ZnodeClient } from '../api.ts'
+import { scopeOf } from '../scope.ts'
+import { type CallKind, refusalOfWrite, type WaitingCalls } from '../waiting-calls.ts'
 import type { RecipeContext } from './context.ts'
 
 function busyCalls({ client, renewed }: RecipeContext): WaitingCalls | null {
-  const calls = renewed === undefined ? undefined : waitingCalls.get(client)
+  const calls = renewed === undefined ? undefined : scopeOf(client).keeper.waiting
   return calls === undefined || calls.isClear() ? null : calls
 }
 
@@ -60,5 +61,5 @@ export function unlessRefused<T>(
  * the session may already have ended, the node still counts, because earlier writes may be waiting.
  */
 export function noteReleased(client: ZnodeClient, path: string): void {
-  if (client.state === 'connected' && waitingCalls.get(client)?.isClear()) ownedNodes.get(client)?.disclaim(path)
+  if (client.state === 'connected' && scopeOf(client).keeper.waiting?.isClear()) scopeOf(client).owned?.disclaim(path)
 }

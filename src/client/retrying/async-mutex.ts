@@ -1,5 +1,5 @@
-import { hasCode, KeeperError } from '../base/errors.ts'
-import { abortError, unlessAborted } from '../client/abort.ts'
+import { hasCode, KeeperError } from '../../base/errors.ts'
+import { abortError, unlessAborted } from '../abort.ts'
 
 /** Runs steps one at a time, in the order of the calls. */
 export class AsyncMutex {

@@ -1,9 +1,9 @@
 // Keeps one keeper's calls on one node in order, whichever objects they were made on, and across its
 // sessions. A session orders its requests, but a call that takes several of them can be overtaken.
-import { abortError, unlessAborted } from '../client/abort.ts'
-import type { ZnodeClient } from '../client/api.ts'
-import { scopeOf } from '../client/scope.ts'
-import type { CallKind } from '../client/waiting-calls.ts'
+import { abortError, unlessAborted } from '../abort.ts'
+import type { ZnodeClient } from '../api.ts'
+import { scopeOf } from '../scope.ts'
+import type { CallKind } from '../waiting-calls.ts'
 import { inKnownSession, unlessRefused } from './after-stop.ts'
 import { AsyncMutex } from './async-mutex.ts'
 import type { RecipeContext } from './context.ts'

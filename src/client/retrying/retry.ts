@@ -1,7 +1,7 @@
-import { hasCode, KeeperError } from '../base/errors.ts'
-import { abortError } from '../client/abort.ts'
-import type { CallOptions, ZnodeClient } from '../client/api.ts'
-import { isClosedError, sessionError } from '../client/session-error.ts'
+import { hasCode, KeeperError } from '../../base/errors.ts'
+import { abortError } from '../abort.ts'
+import type { CallOptions, ZnodeClient } from '../api.ts'
+import { isClosedError, sessionError } from '../session-error.ts'
 
 /**
  * True if the error means that the session has ended, so that no call of this client will succeed

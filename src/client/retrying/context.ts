@@ -1,6 +1,6 @@
-import { toHex } from '../base/bytes.ts'
-import type { ZnodeClient } from '../client/api.ts'
-import type { Clock } from '../client/clock.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { ZnodeClient } from '../api.ts'
+import type { Clock } from '../clock.ts'
 
 /** Fills the array with random bytes, as `crypto.getRandomValues` does. */
 export type Random = (into: Uint8Array<ArrayBuffer>) => unknown

@@ -1,6 +1,6 @@
-import { abortError } from '../client/abort.ts'
-import type { ReadOptions, ZnodeClient } from '../client/api.ts'
-import { scopeOf } from '../client/scope.ts'
+import { abortError } from '../abort.ts'
+import type { ReadOptions, ZnodeClient } from '../api.ts'
+import { scopeOf } from '../scope.ts'
 import { dataOrNull } from './nodes.ts'
 import { sessionEnd, untilAnswered } from './retry.ts'
 
