@@ -7,13 +7,14 @@ export const isSameBytes = (one: unknown, other: unknown): boolean =>
   one instanceof Uint8Array && other instanceof Uint8Array && equalBytes(one, other)
 
 /**
- * Structural sharing: returns `next`, with every plain object, array and Uint8Array that equals its
- * counterpart in `previous` replaced by that counterpart. Components that show an unchanged part
- * then need not re-render.
+ * Structural sharing: returns `next`, with every plain object, array, Date and Uint8Array that
+ * equals its counterpart in `previous` replaced by that counterpart. Components that show an
+ * unchanged part then need not re-render.
  */
 export function keepEqual<T>(previous: unknown, next: T): T {
   if (Object.is(previous, next)) return next
   if (next instanceof Uint8Array) return isSameBytes(previous, next) ? (previous as T) : next
+  if (previous instanceof Date && next instanceof Date) return Object.is(+previous, +next) ? (previous as T) : next
   if (Array.isArray(previous) && Array.isArray(next)) {
     const merged = next.map((item, at) => keepEqual(previous[at], item))
     const isSame = previous.length === merged.length && merged.every((item, at) => Object.is(item, previous[at]))
