@@ -6,7 +6,7 @@ import { needsTag, tagged, withoutTags } from './tagged-json.ts'
 
 const MARK = '#'
 
-/** Throws as `toJson` does, except for Dates and non-finite numbers. */
+/** Throws as `toJson` does, except for Dates, non-finite numbers and undefined array items. */
 export function toCellText(value: unknown): string {
   let isJson = true
   const text = writeJson(value, 'value', (part, key, holder) => {

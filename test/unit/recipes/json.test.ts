@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { fromCellData, toCellText } from '../../../src/recipes/cell-value.ts'
 import { jsonOf, textOf, toJson } from '../../../src/recipes/json.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -51,6 +52,19 @@ test('what JSON cannot hold is refused, with the cause', () => {
   for (const value of [circle, 1n, undefined, () => 1])
     expect(() => toJson(value)).toThrow(expect.objectContaining({ code: 'BadArguments' }))
   expect(() => toJson(1n)).toThrow(/BigInt/)
+})
+
+test('an undefined array item is refused, because it would arrive as null', () => {
+  for (const list of [[1, undefined], new Array(2).fill(1, 0, 1)])
+    expect(() => toJson({ list })).toThrow('value cannot be written as JSON: item 1 of an array is undefined; use null')
+})
+
+test('a boxed primitive is treated like the primitive', () => {
+  const at = new Date(5)
+  const boxed = { at, color: Object('#fff'), ratio: Object(Number.NaN), isOn: Object(false) }
+  expect(fromCellData(toCellText(boxed))).toEqual({ at, color: '#fff', ratio: Number.NaN, isOn: false })
+  expect(toJson([Object(''), Object(1), Object(false)])).toBe('["",1,false]')
+  expect(() => toJson({ ratio: boxed.ratio })).toThrow('ratio is NaN')
 })
 
 test('texts and values are read from data, and from what has them', () => {
