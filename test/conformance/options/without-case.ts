@@ -21,9 +21,10 @@ export const WITHOUT_CASE: readonly Reason[] = [
     reason: 'These open, join or secure a real ensemble. The cases assemble their keepers in memory.',
     options: {
       KeeperOpenOptions: `ensemble server host role device sessionTimeout voters handoverAfterHidden keepVote create
-        persist signal onNotice onProgress offline onCopy signaling secret iceServers iceTransportPolicy worker preload`,
-      GroupOptions: 'name onInvitation',
-      InvitationOptions: 'page role server',
+        persist signal onNotice onProgress offline onCopy signaling secret iceServers iceTransportPolicy worker preload
+        sharesTree treeBytesMax`,
+      GroupOptions: 'name onInvitation reopen',
+      InvitationOptions: 'page role server includeToken',
       ChangeSecretOptions: 'secret signal',
       'Keeper.recover': 'force',
       'Keeper.forget': 'force',
@@ -43,7 +44,7 @@ export const WITHOUT_CASE: readonly Reason[] = [
       GrantTerms: 'youth lease keep topicsMax',
       IceServer: 'urls username credential',
       Address: 'host port',
-      GatewayOptions: 'listen data superDigest enforceQuota ensemble abort notice',
+      GatewayOptions: 'listen data superDigest enforceQuota ensemble abort notice treeBytesMax',
       EnsembleOptions: 'name secret signal create iceServers voters',
       ProxyOptions:
         'listen zookeeper origins token connectionsPerAddress addressOf frameBytesMax bytesPerSecond notice',
