@@ -14,6 +14,12 @@ const VALUE = /\/tk\/(cells|counters|queues\/[^/]+)\//
 const TASK_OR_SCHEDULE = /\/tk\/q\/[^/]+\/(t\/[^/]+|s)\/[^/]+$/
 const LEASE = /\/tk\/q\/[^/]+\/a\/[^/]+\/[^/]+\.\d+$/
 
+const SEQUENTIAL: readonly number[] = [
+  CREATE_FLAGS.persistentSequential,
+  CREATE_FLAGS.ephemeralSequential,
+  CREATE_FLAGS.persistentSequentialWithTtl,
+]
+
 /** A session with fewer ephemeral nodes may create small ones, as a ZooKeeper client's lock does. */
 const EPHEMERALS_MAX = 10_000
 
@@ -22,11 +28,24 @@ const EPHEMERALS_MAX = 10_000
  *
  * A transaction that checks or deletes a task's lease never counts, whatever else it writes. It
  * belongs to a task that was admitted earlier, and finishing tasks is how a queue frees memory.
+ *
+ * Nor does a write that creates an existing node. Its caller needs the answer `NodeExists`, to find
+ * what an earlier page has stored, or an earlier try whose reply was lost.
  */
 export function addsData(request: Request, tree: ZnodeTree, session: SessionId): boolean {
   const ops: readonly (Request | MultiOp)[] = request.kind === 'multi' ? request.ops : [request]
   if (ops.some((op) => (op.kind === 'check' || op.kind === 'delete') && LEASE.test(op.path))) return false
-  return ops.reduce((sum, op) => sum + addedBytes(op, tree, session), 0) > 0
+  return !createsExisting(ops, tree) && ops.reduce((sum, op) => sum + addedBytes(op, tree, session), 0) > 0
+}
+
+function createsExisting(ops: readonly (Request | MultiOp)[], tree: ZnodeTree): boolean {
+  const deleted = new Set<string>()
+  for (const op of ops) {
+    if (op.kind === 'delete') deleted.add(op.path)
+    if (!('flags' in op) || SEQUENTIAL.includes(op.flags)) continue
+    if (tree.get(op.path) !== undefined && !deleted.has(op.path)) return true
+  }
+  return false
 }
 
 const holdsValue = (path: string): boolean => !LIBRARY.test(path) || VALUE.test(path)

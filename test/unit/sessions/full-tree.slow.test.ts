@@ -7,7 +7,7 @@ import { OPEN_ACL } from '../../../src/tree/acl.ts'
 import { Pair } from './pair.ts'
 
 const [LIMITED, UNLIMITED] = [1, 2] as [ConnectionId, ConnectionId]
-const { persistent, ephemeralSequential, container } = CREATE_FLAGS
+const { persistent, persistentSequential, ephemeralSequential, container } = CREATE_FLAGS
 
 const create = (path: string, bytes = 0, flags: number = persistent) =>
   ({ kind: 'create', path, data: new Uint8Array(bytes), acl: OPEN_ACL, flags }) as const
@@ -37,6 +37,8 @@ test.each<[string, boolean, Request]>([
   ['an item of a plain queue', false, create('/tk/queues/q/item', 1)],
   ['a large ephemeral node', false, create('/new', 5000, ephemeralSequential)],
   ['a move that adds data', false, { kind: 'multi', ops: [remove('/small'), create('/new', 100)] }],
+  ['a larger replacement', false, { kind: 'multi', ops: [remove('/small'), create('/small', 100)] }],
+  ['a sequential node whose prefix exists', false, create('/small', 1, persistentSequential)],
   ['a move', true, { kind: 'multi', ops: [remove('/large'), create('/moved', 2000)] }],
   ['a value of the same size', true, set('/large', 2000)],
   ['a small value', true, set('/small', 512)],
@@ -64,6 +66,12 @@ test.each([
     expect([Math.abs(created.length - fitting) <= 1, pair.fullTrees]).toEqual([true, times])
     write(LIMITED, ...created.map(remove))
   }
+})
+
+test('a full tree reports that a node exists, so that a repeated write is not taken for refused', () => {
+  const { write } = limitedPair(100_000)
+  expect(write(LIMITED, create('/last', 100_000))).toEqual([0])
+  expect(write(LIMITED, create('/last', 100_000))).toEqual([ERROR_CODES.NodeExists])
 })
 
 test('a session cannot create ephemeral nodes without end', () => {

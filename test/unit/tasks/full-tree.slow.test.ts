@@ -110,3 +110,52 @@ test('a schedule adds no task until there is room again', async () => {
   await tabs.pass(30_000, 500)
   expect(runs).toBeGreaterThan(0)
 })
+
+test('a page that loads again finds its nodes, tasks, jobs and schedules', async () => {
+  const { queue, tab } = here
+  await tabs.dispatch()
+  const load = async (queue: FilePage['queue']) => {
+    await tabs.until(tab.client.create('/app/notes', null, { parents: true, ifMissing: true }))
+    await tabs.until(queue.schedule('s', { every: 3_600_000 }, { name: 'echo', input: 0 }))
+    const task = await tabs.until(queue.add('echo', 1, { id: 'task' }))
+    const job = await tabs.until(queue.map('echo', numbers(10), { id: 'job' }))
+    await tabs.until(job.added)
+    return { task, job }
+  }
+  await load(queue)
+  fill()
+  const { task, job } = await load((await tabs.page()).queue)
+  await tabs.until(queue.worker({ echo: (n: number) => n }))
+  expect(await tabs.until(Promise.all([task.result(), job.result()]))).toEqual([1, numbers(10)])
+})
+
+test('of tasks that are added together, only the new ones are refused', async () => {
+  const { queue } = here
+  await tabs.until(queue.add('echo', 1, { id: 'old' }))
+  fill()
+  const adds = ['new', 'old'].map((id) => queue.add('echo', 1, { id }))
+  expect(await tabs.until(Promise.allSettled(adds))).toMatchObject([{ reason: REFUSED }, { value: { id: 'old' } }])
+})
+
+test('a job whose inputs are refused reports that, and continues when it is started again with room', async () => {
+  const { queue } = here
+  await tabs.dispatch()
+  const runs: number[] = []
+  const echo = (n: number): number => {
+    runs.push(n)
+    return n
+  }
+  await tabs.until(queue.worker({ echo }))
+  async function* inputs(fillsAt: number): AsyncGenerator<number> {
+    for (const n of numbers(6)) {
+      await sleep(here.tab.clock, 1000)
+      if (n === fillsAt) fill()
+      yield n
+    }
+  }
+  const refused = await tabs.until(queue.map('echo', inputs(3), { id: 'job' }))
+  expect(await tabs.errorOf(refused.result())).toMatchObject({ message: expect.stringContaining('treeBytesMax') })
+  tabs.server.server.limitTree(Number.POSITIVE_INFINITY)
+  const job = await tabs.until(queue.map('echo', inputs(-1), { id: 'job' }))
+  expect([await tabs.until(job.result()), runs]).toEqual([numbers(6), numbers(6)])
+})
