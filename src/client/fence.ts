@@ -110,12 +110,17 @@ export class Fence implements Disposable {
     if (lost !== undefined && !hasGuard) throw lost.refusal()
     const guarded = others.filter(({ state }) => state === 'held')
     const guards = guarded.map(({ path }): Op => ({ op: 'check', path }))
-    const pinned = this.readsFirst && !hasGuard ? await this.#pinVersions(ops) : ops
+    const pins = this.readsFirst && !hasGuard
+    const pinned = pins ? await this.#pinVersions(ops) : ops
     try {
       const zxid = await send([...pinned, ...guards])
       const paths = ops.filter(({ op }) => op === 'create' || op === 'setData').map(({ path }) => path)
-      for (const section of this.#sections)
-        section.wrote(paths, zxid, guarded.includes(section) ? 'guarded' : 'unguarded')
+      for (const section of this.#sections) {
+        // A loss is reported before the reply to any later write. After it, a write that was not
+        // pinned may have built on the next holder's data, so its nodes do not become this page's.
+        if (section.state === 'held') section.wrote(paths, zxid, guarded.includes(section) ? 'guarded' : 'unguarded')
+        else if (pins && this.#abandoned.includes(section)) section.wrote(paths, zxid, 'unguarded')
+      }
       return zxid
     } catch (error) {
       if (!(error instanceof KeeperError)) throw error

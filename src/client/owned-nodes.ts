@@ -62,6 +62,12 @@ export class OwnedNodes {
     return kind !== 'other' && (this.#paths.size > 0 || (kind === 'write' && this.#fenced.size > 0))
   }
 
+  /** Returns the path of a node that is known to count. */
+  firstFor(kind: CallKind): string | undefined {
+    const [path] = this.#paths.size === 0 && kind === 'write' ? this.#fenced : this.#paths
+    return path
+  }
+
   /** Counts a claimed node only for the writes that carry no guards. */
   leaveToFence(path: string): void {
     if (this.#fenced.size < PATHS_MAX && this.#paths.delete(path)) this.#fenced.add(path)

@@ -40,11 +40,12 @@ interface Waiter {
 
 /** Returns the error for a write that was made in this client's session, if it must be refused. */
 export function refusalOfWrite(client: ZnodeClient, kind: CallKind = 'write'): KeeperError | null {
-  if (client.state !== 'lost' || scopeOf(client).owned?.mayCountFor(kind) !== true) return null
-  return new KeeperError(
-    'SessionExpired',
-    'the session has ended while this page held a lock or another ephemeral node',
-  )
+  const { owned } = scopeOf(client)
+  if (client.state !== 'lost' || owned?.mayCountFor(kind) !== true) return null
+  const node = owned.firstFor(kind) ?? 'a lock or another ephemeral node'
+  const remedy = 'Check that the write is still right, for example under a new hold, and then repeat the write'
+  const message = `the session has ended while this page held ${node}, so another page may have taken over. ${remedy}.`
+  return new KeeperError('SessionExpired', message)
 }
 
 export class WaitingCalls {
@@ -138,8 +139,9 @@ export class WaitingCalls {
         // Only a call that has certainly not been applied may be repeated.
         const isOver = client.state === 'lost' && hasCode(error, 'SessionExpired') && error.outcome !== 'unknown'
         const hasSuccessor = this.#phase === 'collecting' || this.#session.client() !== client
-        const isRefused = isUnderHold || refusalOfWrite(client, kind) !== null
-        if (!isOver || !hasSuccessor || isRefused || this.#timeLeft(client, madeAt) <= 0) throw error
+        const refusal = isOver && hasSuccessor ? refusalOfWrite(client, kind) : null
+        if (refusal !== null) throw Object.assign(refusal, { path: (error as KeeperError).path, cause: error })
+        if (!isOver || !hasSuccessor || isUnderHold || this.#timeLeft(client, madeAt) <= 0) throw error
         previous = client
       } finally {
         if (--this.#running === 0 && this.#phase === 'collecting') microtask(() => this.renewed())

@@ -1,5 +1,6 @@
 // Pages that use one recipe at the same moment, or with different arguments.
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { ensureNode } from '../../../src/client/retrying/nodes.ts'
 import { DoubleBarrier } from '../../../src/recipes/barrier.ts'
 import { CountdownLatch } from '../../../src/recipes/latch.ts'
 import { Partition } from '../../../src/recipes/partition.ts'
@@ -67,11 +68,27 @@ test('each item of a partition has one owner among the pages that have passed it
   const stop = new AbortController()
   const run = (tab: Tab, id: string, own: string[]) =>
     new Partition(tab, 'p', own).run(({ item }) => void owners.set(item, id), { id, signal: stop.signal })
-  const runs = [run(a, 'old', items.slice(0, 8)), run(b, 'new', items.slice(4))]
+  const runs = [run(a, 'old', items.slice(0, 8)), run(b, 'new', items.slice(4)), run(b, 'idle', [])]
   await tabs.pass(2000)
   expect(items.slice(0, 4).map((item) => owners.get(item))).toEqual(Array(4).fill('old'))
   expect(items.slice(8).map((item) => owners.get(item))).toEqual(Array(12).fill('new'))
   expect(owners.size).toBe(20)
   stop.abort()
   await tabs.until(Promise.all(runs))
+})
+
+test('latches and rounds that were stored without their count still work', async () => {
+  const stored = { 'latches/plain': '2', 'latches/reset': '{"left":2,"past":1}', 'barriers/d/rounds': '1' }
+  for (const [path, data] of Object.entries(stored)) {
+    await tabs.until(ensureNode(a.client, `/tk/${path}`, 'persistent'))
+    await tabs.until(a.client.setData(`/tk/${path}`, data))
+  }
+  for (const name of ['plain', 'reset']) {
+    const latch = new CountdownLatch(a, name, 3)
+    const calls = [latch.remaining(), latch.countDown(), latch.countDown(), latch.wait()]
+    expect(await tabs.until(Promise.all(calls))).toEqual([2, 1, 0, undefined])
+  }
+  await tabs.until(a.client.create('/tk/barriers/d/rounds/round-1', null, { mode: 'container' }))
+  const both = await tabs.until(Promise.all([a, b].map((tab) => new DoubleBarrier(tab, 'd', 2).enter())))
+  expect(both.map(({ round }) => round)).toEqual([1, 1])
 })

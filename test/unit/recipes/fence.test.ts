@@ -1,6 +1,7 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { textOrEmpty } from '../../../src/base/bytes.ts'
 import type { Keeper } from '../../../src/index.ts'
+import { valueStore } from '../../../src/stores/index.ts'
 import { keeperOf } from '../keeper/keeper-of.ts'
 import { codeOf } from './lossy.ts'
 import { type LastingTab, Tabs } from './tabs.ts'
@@ -159,6 +160,73 @@ test("such a write is refused if it races with the next holder's", async () => {
   await tabs.pass(200)
   await tabs.until(other.setData('/data', 'next'))
   expect([await tabs.until(write), await read('/data')]).toEqual(['LockLost', 'next'])
+})
+
+test("a write with a version does not expose the next holder's data to a stale one", async () => {
+  await enter(request)
+  await overtake(request)
+  await wake()
+  await tabs.pass(6000)
+  await tabs.until(keeper.setData('/data', 'next, edited', { version: 1 }))
+  await tabs.until(keeper.cell('data').set('next, edited', { ifVersion: 1 }))
+  expect(new Set(await tabs.until(Promise.all(blindWrites().map(codeOf))))).toEqual(new Set(['LockLost']))
+})
+
+describe('a store', () => {
+  const storeAt = async (path: string) => {
+    const store = valueStore(keeper, path, '', { as: 'text' })
+    onTestFinished(store.subscribe(ignore))
+    await tabs.pass(500)
+    return store
+  }
+
+  test.each([null, 0, 6000])("does not overwrite the next holder's data, %s ms after a loss", async (ms) => {
+    const store = await storeAt('/data')
+    await enter(request)
+    await overtake(request)
+    if (ms !== null) await wake().then(() => tabs.pass(ms))
+    const writes = [store.set('stale'), store.update(() => 'stale')].map(codeOf)
+    page.thaw()
+    expect(await tabs.until(Promise.all(writes))).toEqual(['LockLost', 'LockLost'])
+    await tabs.pass(500)
+    expect([await read('/data'), store.state]).toEqual(['next', 'next'])
+  })
+
+  test('writes unrelated data again, although the callback never ends', async () => {
+    const store = await storeAt('/theme')
+    await enter(request)
+    await overtake(request)
+    await wake()
+    await tabs.pass(6000)
+    for (const theme of ['dark', 'light']) await tabs.until(store.set(theme))
+    expect(await read('/theme')).toBe('light')
+  })
+
+  test('has written before the lock passes on, also without `await`', async () => {
+    const store = await storeAt('/data')
+    await tabs.until(request(keeper, async () => void ['a', 'b'].map(store.set)))
+    expect(await read('/data')).toBe('b')
+  })
+
+  test("that creates its node as the lock is stolen does not expose the next holder's data", async () => {
+    const store = await storeAt('/new')
+    await enter(request)
+    page.deafen(2000)
+    await tabs.until(other.locks.request('x', { steal: true }, () => other.setData('/data', 'next')))
+    await outcome(store.set('mine'))
+    await tabs.pass(6000)
+    expect(await outcome(keeper.setData('/data', 'stale'))).toBe('LockLost')
+  })
+})
+
+test("the refusal of a woken page's `create` names the lock and the remedy", async () => {
+  await enter(request)
+  await overtake(request)
+  const writes = Promise.allSettled([keeper.create('/new'), keeper.plainQueue('q').put('item')])
+  page.thaw()
+  const message = expect.stringMatching(/\/tk\/locks\/x\/.*repeat the write/)
+  for (const write of await tabs.until(writes))
+    expect(write).toMatchObject({ reason: { code: 'SessionExpired', outcome: 'not-applied', message } })
 })
 
 test('a write that is on its way when the lock is stolen is refused', async () => {
