@@ -11,7 +11,8 @@ import { useFollowed, useOwnSources } from './use-source.ts'
 export interface Locked extends Standing {
   /**
    * The handle of the acquired lock, or null while this component does not have the lock. The lock
-   * protects the page's writes as `keeper.locks.acquire` does.
+   * protects the page's writes as `keeper.locks.acquire` does. A lost one counts as released when
+   * the component has the lock again, or unmounts.
    */
   readonly hold: Hold | null
 }
@@ -25,55 +26,33 @@ const untilAborted = (signal: AbortSignal): Promise<void> =>
   })
 
 /**
- * How long a lost lock still protects the page's writes, in milliseconds, unless the hook gets it
- * again first. An event handler that began under the lock may still be running.
- */
-const LOST_HOLD_MS = 30_000
-
-/** Resolves when the page knows whether a node has survived an interruption, or `signal` aborts. */
-function isGone(keeper: Keeper, path: string, signal: AbortSignal): Promise<boolean> {
-  const read = async (): Promise<boolean> => {
-    await keeper.sync(path, { signal })
-    return (await keeper.exists(path, { signal })) === null
-  }
-  // The hook's next request reports why the keeper has ended.
-  return acrossSessions(keeper, signal, read).catch(() => false)
-}
-
-/**
  * Requests the lock, and holds it while the component is mounted. Each component makes its own
  * request, so components of one page also compete with each other. If the lock is released or lost,
- * for example in a disconnect, the hook requests it again. While `name` is null, it requests
- * nothing.
+ * the hook requests it again. After an interruption that the session survives, it keeps the lock,
+ * and returns a new hold. While `name` is null, it requests nothing.
  */
 export function useLock(name: string | null, options: Omit<AcquireOptions, 'signal' | 'steal'> = {}): Locked {
   checkOptions(options, ['mode', 'timeout', 'lossPolicy'])
   return useFollowed(useOwnSources(), ['lock', options], name, UNLOCKED, async (keeper, lock, show, signal) => {
     const acquire = () => keeper.locks.acquire(lock, { ...options, signal })
-    let leaveLost = (): void => undefined
+    const leave = (hold: Hold | null): void => void hold?.release().catch(() => undefined)
+    // A lost hold is not released before the next one is there, because an event handler that began
+    // under it may still write.
+    let latest: Hold | null = null
+    // `signal` aborts when the component unmounts or its arguments change, `hold.signal` when the
+    // lock is released or lost.
+    signal.addEventListener('abort', () => leave(latest), { once: true })
     while (!signal.aborted) {
+      const renewed: Hold | null = latest && (await keeper.locks.renew(latest, options.lossPolicy, signal))
       // `acrossSessions` retries after a lost connection or session.
-      const hold = await acrossSessions(keeper, signal, acquire).finally(leaveLost)
-      const leave = (): Promise<void> => hold.release().catch(() => undefined)
-      // `signal` aborts when the component unmounts or its arguments change, `hold.signal` when the
-      // lock is released or lost.
-      signal.addEventListener('abort', leave, { signal: hold.signal })
-      if (!signal.aborted) show({ hold, isPending: false })
-      else await leave()
+      const hold: Hold = renewed ?? (await acrossSessions(keeper, signal, acquire))
+      leave(latest)
+      latest = hold
+      if (signal.aborted) return leave(hold)
+      show({ hold, isPending: false })
       await untilAborted(hold.signal)
       show({ hold: null, isPending: true })
-      if (hold.signal.reason.loss !== 'released' && (await isGone(keeper, hold.token.path, signal))) {
-        const timer = setTimeout(leave, LOST_HOLD_MS)
-        leaveLost = () => {
-          clearTimeout(timer)
-          void leave()
-        }
-      } else {
-        // The node may still exist, and would block the next `acquire`.
-        await leave()
-      }
     }
-    leaveLost()
   })
 }
 
@@ -81,7 +60,7 @@ export function useLock(name: string | null, options: Omit<AcquireOptions, 'sign
 export interface Leading extends Standing {
   /**
    * The current term, or null while this component is not the leader. The term protects the page's
-   * writes as `Election.lead` does.
+   * writes as `Election.lead` does, until the page has learned that it is over.
    */
   readonly leadership: Leadership | null
 }
@@ -96,6 +75,12 @@ export interface LeadershipOptions extends Pick<LeadOptions, 'lossPolicy'> {
    * @defaultValue The id of this page's replica, or a random id if the page has none.
    */
   readonly id?: string
+}
+
+/** Resolves when the page knows whether a node has survived an interruption, or `signal` aborts. */
+async function untilKnown(keeper: Keeper, path: string, signal: AbortSignal): Promise<void> {
+  // The hook's next request reports why the keeper has ended.
+  await acrossSessions(keeper, signal, () => keeper.sync(path, { signal })).catch(() => undefined)
 }
 
 /**
@@ -113,7 +98,7 @@ export function useLeadership(name: string | null, options: LeadershipOptions = 
       await untilAborted(leadership.signal)
       show({ leadership: null, isPending: true })
       // The term protects the page's writes until this returns, so first learn what has happened.
-      if (leadership.signal.reason.loss !== 'released') await isGone(keeper, leadership.token.path, signal)
+      if (leadership.signal.reason.loss !== 'released') await untilKnown(keeper, leadership.token.path, signal)
     }
     const candidate = keeper.election(election, id === undefined ? {} : { id })
     await acrossSessions(keeper, signal, () => candidate.lead(term, { ...others, rejoin: true, signal }))

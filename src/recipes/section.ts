@@ -133,6 +133,18 @@ export class Section implements FencedSection {
     return this.#released
   }
 
+  /** Ends this section in favour of one for the same node. Its `release` then does nothing. */
+  handOver(next: Section): void {
+    sectionsOf(this.#client).delete(this)
+    this.#released = Promise.resolve()
+    next.#heldAt = this.#heldAt
+    for (const [path, zxid] of this.#written) next.#written.set(path, zxid)
+    for (const write of this.#writes) {
+      next.#writes.add(write)
+      void write.then(() => next.#writes.delete(write))
+    }
+  }
+
   /**
    * Runs the callback, and releases the hold. Rejects with an AbortError as soon as another page
    * may have had the hold meanwhile. The callback keeps running then, and its section stays open.
@@ -154,6 +166,10 @@ export class Section implements FencedSection {
     return Promise.race([lost, work()])
   }
 }
+
+/** Returns the section of a hold that protects the page's writes, unless it has been released. */
+export const sectionOf = (client: ZnodeClient, hold: Hold): Section | undefined =>
+  [...sectionsOf(client)].find((section): section is Section => section instanceof Section && section.hold === hold)
 
 /** Ends the sections of a lock that this page has stolen from itself, or it could not write. */
 export function endSections(client: ZnodeClient, queue: string): void {
