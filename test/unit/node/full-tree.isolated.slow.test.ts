@@ -1,7 +1,8 @@
 // The limit on the tree's size in Node members and gateways.
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import type { Keeper } from '../../../src/index.ts'
 import { Gateway } from '../../../src/node/index.ts'
+import { Command } from './command.ts'
 import { childrenOf, Device, HERE, Server } from './networked-devices.ts'
 import { closedLater, device, folder } from './node-devices.ts'
 
@@ -50,4 +51,17 @@ test("a gateway refuses its clients' new data, and tells its operator", async ()
   await keeper.create('/large', LARGE)
   await expectFull(keeper)
   expect(notices).toContainEqual(NOTICE)
+})
+
+test('the command gateway takes its limit from --tree-bytes', async () => {
+  const command = new Command(['gateway', '--listen', '127.0.0.1:0', '--data', folder(), '--tree-bytes', '100kB'])
+  onTestFinished(async () => {
+    command.kill('SIGKILL')
+    await command.exit
+  })
+  const keeper = await device({ server: await command.waitFor(/ at (127\.0\.0\.1:\d+)/) }, {})
+  await keeper.create('/large', LARGE)
+  await expectFull(keeper)
+  await command.waitFor(/TreeFull: .* 100000 bytes/)
+  await keeper.close()
 })
