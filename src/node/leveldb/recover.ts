@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.ts'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { follows, type Zxid } from '../../base/zxid.ts'
+import { demandReadable as demandThisVersion, votersOfEntry } from '../../replica/bootstrap.ts'
 import { nextIncarnation } from '../../storage/incarnation.ts'
 import { type Batch, Layout } from '../../storage/layout.ts'
 import { EMPTY_STATE, type StateRecord } from '../../storage/schema.ts'
@@ -63,14 +64,27 @@ export async function holdsReplica({ db, directory }: LevelStore): Promise<boole
 
 /**
  * Returns true if `tag`, the hash of a secret, may open the store. A log that has no tag, as that
- * of a standalone gateway, gets this one, so that no other secret opens it afterwards. If that
- * secret was mistyped, a standalone gateway still opens the log.
+ * of a standalone gateway, gets this one, so that no other secret opens it afterwards.
+ *
+ * That happens only if its replica is the only voter, because a standalone gateway then still opens
+ * the log after a mistyped secret. Any other log serves nobody without the voters' secret.
  */
 export async function knowsSecret(store: LevelStore, tag: string): Promise<boolean> {
-  const kept = await store.db.get(SECRET)
+  const { db } = store
+  const kept = await db.get(SECRET)
   if (kept !== undefined) return fromUtf8(kept) === tag
-  if (await holdsReplica(store)) await store.db.put(SECRET, utf8(tag), { sync: true })
+  if (!(await holdsReplica(store))) return true
+  const { identity, state } = await readHead(db)
+  const { recovered } = await readLog(db, identity, state, [], demandThisVersion)
+  if (votesAlone(recovered)) await db.put(SECRET, utf8(tag), DURABLE)
   return true
+}
+
+/** Returns true if this replica is the only voter in the log's newest configuration. */
+function votesAlone({ replica, entries, baseConfig }: Recovered): boolean {
+  const config = entries.findLast(({ kind }) => kind === 'config') ?? baseConfig
+  const voters = config === null ? [] : votersOfEntry(config)
+  return voters.length === 1 && voters[0] === replica
 }
 
 /**
@@ -104,12 +118,7 @@ export async function createLog(
  */
 export async function claim(store: LevelStore, demandReadable: DemandReadable): Promise<StoredLog> {
   const { db } = store
-  const [kept, stateBytes, lineage] = await Promise.all([db.get(IDENTITY), db.get(STATE), db.get(LINEAGE)])
-  if (kept === undefined || stateBytes === undefined) throw storageFailed('the directory holds no replica')
-  const before = decodeIdentity(kept)
-  // The lineage lists which replica led each epoch. It is part of the state, but is stored under
-  // its own key.
-  const state = withLineage(decodeState(stateBytes), lineage)
+  const { identity: before, state } = await readHead(db)
   // Validate before writing anything: a log in a newer format must stay untouched.
   await readLog(db, before, state, [], demandReadable)
   const identity = { ...before, incarnation: nextIncarnation(before.incarnation, Date.now()) }
@@ -117,6 +126,17 @@ export async function claim(store: LevelStore, demandReadable: DemandReadable): 
   store.incarnation = identity.incarnation
   const snapshot = await readSnapshot(db, state)
   return readLog(db, identity, state, snapshot, demandReadable)
+}
+
+/** Reads the records that describe the log. */
+async function readHead(db: Level): Promise<{ readonly identity: Identity; readonly state: StateRecord }> {
+  const [kept, stateBytes, lineage] = await Promise.all([db.get(IDENTITY), db.get(STATE), db.get(LINEAGE)])
+  if (kept === undefined || stateBytes === undefined) throw storageFailed('the directory holds no replica')
+  const identity = decodeIdentity(kept)
+  // The lineage lists which replica led each epoch. It is part of the state, but is stored under
+  // its own key.
+  const state = withLineage(decodeState(stateBytes), lineage)
+  return { identity, state }
 }
 
 /**

@@ -1,7 +1,10 @@
 // The tree of a `server` belongs to one ensemble name, and a gateway's folder to one secret.
 import { expect, test } from 'vitest'
+import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { textOf } from '../../../src/index.ts'
 import { Gateway } from '../../../src/node/index.ts'
+import { openLevelLog } from '../../../src/node/leveldb/txn-log.ts'
+import { bootstrapLog } from '../../../src/replica/bootstrap.ts'
 import { closedLater, device, folder, group, PATIENCE } from './node-devices.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
@@ -64,4 +67,18 @@ test('a folder that began without a secret belongs to the first one, and still o
   await expect(start('open sesame')).rejects.toMatchObject({ code: 'WrongSecret' })
   const reader = await device({ server: addressOf(closedLater(await start())) })
   expect(textOf(await reader.getData('/note'))).toBe('kept')
+})
+
+test('a mistyped secret does not take a folder that only its ensemble can open', async () => {
+  const data = folder()
+  const ensemble = 'ab'.repeat(16) as EnsembleId
+  // The folder has no tag, and another replica has the vote.
+  const identity = { ensemble, replica: 2 as ReplicaId, entries: bootstrapLog(ensemble, 1 as ReplicaId) }
+  await (await openLevelLog(data, { newIdentity: () => identity })).log.close()
+  const { signaling } = await group()
+  const start = (secret: string) =>
+    Gateway.start({ listen: HERE, data, ensemble: { name: 'home', secret, signal: signaling } })
+  await (await start('open sesam')).close()
+  await expect(Gateway.start({ listen: HERE, data })).rejects.toMatchObject(REFUSED)
+  expect(closedLater(await start('open sesame')).address.port).toBeGreaterThan(0)
 })
