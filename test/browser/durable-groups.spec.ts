@@ -1,5 +1,6 @@
 // `openGroup` returns to the same group, whatever has happened to localStorage or in other tabs.
 import type { GroupOptions } from '../../src/index.ts'
+import { readInvitation, writeInvitation } from '../../src/keeper/joining/invitation-text.ts'
 import { expect, type Page } from './fixtures.ts'
 import { LogServer } from './server-vote.ts'
 import { test } from './servers.ts'
@@ -92,6 +93,20 @@ test('a link that was cut short fails once, and only for its own name', async ({
   expect(await openGroup(page)).toBe(own)
 })
 
+test("a client's new link replaces the one that 0.9 has remembered", async ({ browsers, servers }) => {
+  const options = { signaling: [await servers.signal()] }
+  const [ann, bob] = (await browsers(2)) as [Page, Page]
+  const ensemble = await openGroup(ann, options)
+  const link = await ann.evaluate(() => window.keeper.invitation({ page: location.href, role: 'client' }))
+  const invitation = writeInvitation({ ...readInvitation(link), memberKey: undefined })
+  const list = JSON.stringify([{ ensemble, invitation, id: await idIn(ann) }])
+  await bob.evaluate(([key, text]) => localStorage.setItem(key, text), [LIST, list] as const)
+  expect(await openGroup(bob, options)).toBe('WrongSecret')
+  expect(await openGroup(bob, options, link)).toBe(ensemble)
+  await reload(bob)
+  expect(await openGroup(bob, options)).toBe(ensemble)
+})
+
 test('a removed device leaves only that group', async ({ browsers }) => {
   const server = new LogServer()
   await server.start('--first-start')
@@ -107,7 +122,7 @@ test('a removed device leaves only that group', async ({ browsers }) => {
     })
     await expect.poll(() => openGroup(bob, options)).toBe('WrongSecret')
     const forget = (ensemble: string) => window.tabkeeper.Keeper.forget({ ensemble, force: true })
-    expect(await bob.evaluate(forget, team)).toEqual({ kept: [] })
+    expect(await bob.evaluate(forget, team)).toEqual({ kept: [], keptEarlier: [] })
     expect(await openGroup(bob, options)).toBe(diary)
   } finally {
     await server.end()

@@ -52,7 +52,13 @@ const undoMigration = ({ page }: Puppet): Promise<void> =>
         const request = indexedDB.open('tabkeeper-browser')
         request.onsuccess = () => {
           const transaction = request.result.transaction('browser', 'readwrite')
-          transaction.objectStore('browser').delete(IDBKeyRange.lowerBound(['groups']))
+          const store = transaction.objectStore('browser')
+          const order = store.get(['groups', 'notes'])
+          order.onsuccess = () => {
+            const entries = (order.result as string[]).map((key) => store.get(['groups', 'notes', key]))
+            store.delete(IDBKeyRange.lowerBound(['groups'])).onsuccess = () =>
+              localStorage.setItem('tabkeeper:groups:notes', JSON.stringify(entries.map(({ result }) => result)))
+          }
           transaction.oncomplete = () => resolve(request.result.close())
         }
       }),
@@ -77,7 +83,7 @@ test('the other group is closed and kept, until a call reopens or forgets it', a
   )
 
   expect(await noteIn(tab, { reopen: diary })).toBe('diary')
-  expect(await forget(tab, next)).toEqual({ kept: [diary] })
+  expect(await forget(tab, next)).toEqual({ kept: [diary], keptEarlier: [] })
   expect(await noteIn(tab)).toBeNull()
   // Deleting a kept group does not sign the present user out.
   await tab.page.evaluate(() =>
@@ -86,7 +92,7 @@ test('the other group is closed and kept, until a call reopens or forgets it', a
       .set('third')
       .then(() => undefined),
   )
-  expect(await forget(tab, diary)).toEqual({ kept: [] })
+  expect(await forget(tab, diary)).toEqual({ kept: [], keptEarlier: [] })
   expect(await noteIn(tab)).toBe('third')
   await expect(noteIn(tab, { reopen: diary })).rejects.toThrow('stores no group')
 })
@@ -96,7 +102,7 @@ test('a stopped tab with the other group closes when it wakes, and its reload op
   await visit(stopped)
   const diary = await twoGroups(tab)
   await stopped.freezeSilently()
-  expect(await forget(tab, 'team')).toEqual({ kept: [diary] })
+  expect(await forget(tab, 'team')).toEqual({ kept: [diary], keptEarlier: [] })
   expect(await noteIn(tab)).toBeNull()
   await stopped.thaw()
   await stopped.page.waitForFunction(() => window.keeper.state === 'closed', { polling: 50 })
@@ -122,7 +128,7 @@ test('on a full disk, the user signs out of both groups', async () => {
   const diary = await twoGroups(await puppets.open())
   let tab = await restart('quit')
   await setQuota(tab, 1)
-  expect(await forget(tab, 'team')).toEqual({ kept: [diary] })
+  expect(await forget(tab, 'team')).toEqual({ kept: [diary], keptEarlier: [] })
   tab = await restart('quit')
   expect(await noteIn(tab)).toBeNull()
   expect(await noteIn(tab, { reopen: diary })).toBe('diary')
@@ -134,9 +140,9 @@ test('a full disk that prevents the migration loses no secret', async () => {
   await undoMigration(tab)
   tab = await restart('quit')
   await setQuota(tab, 1)
-  await expect(forget(tab, 'team')).rejects.toThrow('Free some space')
+  await expect(forget(tab, 'team')).rejects.toThrow(/still signed in.*Free some space/)
   tab = await restart('quit')
-  expect(await forget(tab, 'team')).toEqual({ kept: [diary] })
+  expect(await forget(tab, 'team')).toEqual({ kept: [diary], keptEarlier: [] })
   expect(await noteIn(tab)).toBeNull()
   expect(await noteIn(tab, { reopen: diary })).toBe('diary')
 })

@@ -1,6 +1,6 @@
 // STORED(0.9): It remembered the groups only in localStorage, as a JSON list for each name. Such
-// lists are imported, and then kept up to date. A cached page of that release would otherwise find
-// none, and start an empty group.
+// lists are imported, and then hold the current group. A cached page of that release would otherwise
+// find none, and start an empty group.
 import { swallow } from '../../base/debug.ts'
 
 const PREFIX = 'tabkeeper:groups:'
