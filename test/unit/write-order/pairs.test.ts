@@ -1,0 +1,86 @@
+// Calls of different methods or objects that write to one thing, and that are not awaited.
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { textOrEmpty, utf8 } from '../../../src/base/bytes.ts'
+import type { AnyTasks, TaskContext } from '../../../src/index.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
+import { codeOf } from '../recipes/lossy.ts'
+import type { LastingTab } from '../recipes/tabs.ts'
+import { QueueTabs } from '../tasks/queue-tabs.ts'
+
+let tabs: QueueTabs
+let tab: LastingTab
+let queue: TaskQueue<AnyTasks>
+
+beforeEach(async () => {
+  tabs = new QueueTabs()
+  tabs.step = 20
+  await tabs.dispatch({}, 600_000, true)
+  const page = await tabs.openLasting(4000)
+  tab = page
+  queue = new TaskQueue(page, 'q')
+  tabs.lag = () => 20
+})
+afterEach(() => tabs.close())
+
+const stateOf = (id: string): Promise<string> => tabs.until(codeOf(queue.handle('work', id).state()))
+
+test('what is added after `queue.delete` goes into a new queue, without the old limits', async () => {
+  await tabs.until(queue.configure({ maxPending: 1 }))
+  await tabs.until(queue.add('work', 0, { id: 'old' }))
+  const calls = [
+    queue.delete(),
+    queue.add('work', 1, { id: 'new' }),
+    queue.map('work', [1, 2], { id: 'job' }).then(({ added }) => added),
+    queue.schedule('hourly', { every: 3_600_000 }, { name: 'work', input: 1 }),
+  ]
+  await tabs.until(Promise.all(calls))
+  expect([await stateOf('old'), await stateOf('new')]).toEqual(['NoNode', 'resolved'])
+  expect(await tabs.until(queue.job('job').then((job) => job?.progress()))).toMatchObject({ total: 2, open: 2 })
+  expect(await tabs.until(queue.schedules())).toHaveLength(1)
+})
+
+test('`queue.delete` removes the tasks of earlier calls, also from a new queue', async () => {
+  const add = (id: string) => queue.add('work', 1, { id })
+  const [, first, , second] = await tabs.until(
+    Promise.all([add('a'), queue.delete(), add('b'), queue.delete(), add('c')]),
+  )
+  expect([first, second]).toEqual([true, true])
+  expect([await stateOf('a'), await stateOf('b'), await stateOf('c')]).toEqual(['NoNode', 'NoNode', 'resolved'])
+})
+
+test('a refused `queue.delete` fails no later call', async () => {
+  await tabs.until(queue.worker({ other: () => null }))
+  const calls = [queue.delete(), queue.add('work', 1)].map((call) => codeOf(call))
+  expect(await tabs.until(Promise.all(calls))).toEqual(['NotEmpty', 'resolved'])
+})
+
+// The deletion waits for the handler, and `add` for the deletion, until the worker abandons the run.
+test('a handler can add its own id again while its task is being deleted', async () => {
+  let added: Promise<unknown> | undefined
+  const work = async (_: unknown, { signal }: TaskContext): Promise<void> => {
+    if (added !== undefined) return
+    await new Promise((resolve) => signal.addEventListener('abort', resolve))
+    added = queue.add('work', 2, { id: 'one' })
+    await added
+  }
+  await tabs.until(queue.worker({ work }))
+  const task = await tabs.until(queue.add('work', 1, { id: 'one' }))
+  await tabs.pass(1000)
+  tabs.step = 200
+  expect(await tabs.until(task.delete(), 120_000)).toBe(true)
+  expect(await tabs.until(added as Promise<unknown>)).toMatchObject({ id: 'one' })
+})
+
+test.each(['task', 'job'])('`alsoCommit` in a %s keeps the bytes that it was called with', async (kind) => {
+  const work = (n: number, { alsoCommit }: TaskContext): void => {
+    if (n !== 30) return
+    const data = utf8('kept')
+    alsoCommit([{ op: 'create', path: '/row', data }])
+    data.fill(63)
+  }
+  await tabs.until(queue.worker({ work }))
+  const inputs = Array.from({ length: 60 }, (_, n) => n)
+  const started = kind === 'task' ? queue.add('work', 30) : queue.map('work', inputs)
+  await tabs.until(started.then((one): Promise<unknown> => one.result()))
+  expect(textOrEmpty((await tabs.until(tab.client.getData('/row'))).data)).toBe('kept')
+})
