@@ -4,6 +4,7 @@
 // that explains why the keeper waits, or what was refused or repaired.
 import { createElement, type ReactElement, type ReactNode, useEffect, useMemo, useRef } from 'react'
 import { type GroupOptions, Keeper, type KeeperOpenOptions } from '../index.ts'
+import { badArgument } from '../stores/arguments.ts'
 import { openGroup, useGeneration } from './group.ts'
 import {
   givenStatus,
@@ -111,6 +112,8 @@ function openerOf(key: string, { invitation, group, ...options }: Options, lates
     try {
       // The keeper itself checks the options.
       if (group !== undefined) {
+        if (invitation !== undefined)
+          throw badArgument('invitation', "invitation would be ignored, because a group takes it from the page's URL")
         const ask: typeof onInvitation =
           onInvitation && ((groups) => (latest.current.onInvitation ?? onInvitation)(groups))
         return await openGroup(key, { ...given, name: group, onInvitation: ask } as GroupOptions, released)

@@ -58,6 +58,15 @@ test('a keeper that the application has opened is there in the first render', as
 
 const Why = (): ReactNode => (useKeeperState().error as { code?: string } | null)?.code ?? 'waits'
 
+test('a provider refuses an invitation beside a group, which would not be joined', async () => {
+  const container = document.createElement('div')
+  const props = { group: 'notes', onInvitation: () => false, invitation: 'tk1-' }
+  const root = createRoot(container)
+  await act(async () => root.render(createElement(KeeperProvider, props as never, createElement(Why))))
+  expect(container.textContent).toBe('BadArguments')
+  await act(async () => root.unmount())
+})
+
 test('every hook has the error in `error` if a keeper cannot be opened', async () => {
   const container = document.createElement('div')
   // Node has neither Web Locks nor IndexedDB.
