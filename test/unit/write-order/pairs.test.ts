@@ -22,7 +22,7 @@ beforeEach(async () => {
 })
 afterEach(() => tabs.close())
 
-const stateOf = (id: string): Promise<string> => tabs.until(codeOf(queue.handle('work', id).state()))
+const stateOf = (id: string): Promise<unknown> => tabs.until(codeOf(queue.handle('work', id).state()))
 
 test('what is added after `queue.delete` goes into a new queue, without the old limits', async () => {
   await tabs.until(queue.configure({ maxPending: 1 }))
