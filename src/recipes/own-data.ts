@@ -47,16 +47,19 @@ export class OwnData {
 
   /**
    * Makes a copy of `data` the latest, and calls `write`. If that rejects, the data is withdrawn.
-   * Data that cannot be written is refused first, so that it fails no other call.
+   * Data that cannot be written is refused first, so that it fails no other call. With `ready`,
+   * the data keeps its place among the calls, but nothing writes it before that has resolved.
    */
-  async set<T>(data: Data, write: (content: Content) => Promise<T>): Promise<T> {
+  async set<T>(data: Data, write: (content: Content) => Promise<T>, ready?: Promise<unknown>): Promise<T> {
     const content = { data: checkData(copyArgument(data)), serial: ++this.#serial }
     const bytes = content.data?.length ?? 0
     if (bytes + this.#path.length > LIMITS.packetBytesMax) {
       const message = `${this.#path}: the data has ${bytes} bytes, and a request may have ${LIMITS.packetBytesMax}`
       throw new KeeperError('TooLarge', message, { path: this.#path })
     }
-    this.#pending.push(content)
+    if (ready !== undefined) await ready
+    const at = this.#pending.findLastIndex(({ serial }) => serial < content.serial) + 1
+    if (content.serial > this.#accepted.serial) this.#pending.splice(at, 0, content)
     try {
       const result = await write(content)
       if (content.serial > this.#accepted.serial) this.#accepted = content

@@ -38,6 +38,13 @@ export interface Presence extends AsyncDisposable {
   close(): Promise<void>
 }
 
+interface PresenceTerms {
+  /** False for a random path, for which no other page competes. */
+  readonly isExclusive?: boolean
+  /** The data is not written before this has resolved. */
+  readonly ready?: Promise<unknown> | undefined
+}
+
 /**
  * Maintains an ephemeral node at `path`, and resolves when it exists. If another client deletes the
  * node, it is recreated.
@@ -46,21 +53,19 @@ export interface Presence extends AsyncDisposable {
  * waits until that node is gone. It does not take that node over, because the node would disappear
  * with its session. If the node at the path is persistent, the call logs a warning and waits until
  * a client deletes it.
- *
- * `isExclusive` is false for a random path, for which no other page competes.
  */
 export async function keepPresent(
   context: RecipeContext,
   path: string,
   data: Data,
   options: { readonly signal?: AbortSignal } = {},
-  { isExclusive = true }: { readonly isExclusive?: boolean } = {},
+  { isExclusive = true, ready }: PresenceTerms = {},
 ): Promise<Presence> {
   const { signal } = checkWait(options, SIGNAL)
   const own = OwnData.use(context.client, path)
   const start = (): Promise<Presence> => maintain(context, path, own, { signal, isExclusive })
   try {
-    return await own.set(data, () => inKnownSession(context, 'other', start, signal))
+    return await own.set(data, () => inKnownSession(context, 'other', start, signal), ready)
   } catch (error) {
     own.release()
     throw error

@@ -4,6 +4,7 @@
 //
 // Imported helpers: `waitSignal` merges `timeout` and `signal` into one signal. A `WrongNames`
 // table lists the valid options, each with wrong names for a "did you mean" warning.
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
@@ -132,16 +133,20 @@ export class Services extends Opaque {
     const functions = functionsOf(payload)
     const data = withNames(json, functions)
     // Register the functions with the RPC layer before the node announces them. `end` withdraws
-    // them.
-    const end = functions.size === 0 ? null : (await this.#calls()).offer(`${service}/${id}`, functions)
+    // them. The call takes its place among the offers with this id before that layer has loaded.
+    const ready =
+      functions.size === 0 ? undefined : this.#calls().then((calls) => calls.offer(`${service}/${id}`, functions))
     try {
       // `keepPresent` creates the ephemeral node, and recreates it in each later session.
-      const terms = { isExclusive: given !== undefined }
+      const terms = { isExclusive: given !== undefined, ready }
       const presence = await keepPresent(this.#context, path, data, signal === undefined ? {} : { signal }, terms)
-      if (end !== null) presence.signal.addEventListener('abort', end, { once: true })
+      const end = await ready
+      if (presence.signal.aborted) end?.()
+      else if (end !== undefined) presence.signal.addEventListener('abort', end, { once: true })
       return presence
     } catch (error) {
-      end?.()
+      // If the layer has not loaded, there is nothing to withdraw.
+      await ready?.then((withdraw) => withdraw(), swallow())
       throw error
     }
   }

@@ -2,6 +2,8 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { textOrEmpty, utf8 } from '../../../src/base/bytes.ts'
 import type { AnyTasks, TaskContext } from '../../../src/index.ts'
+import type { Calls } from '../../../src/recipes/calls.ts'
+import { Services } from '../../../src/recipes/services.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { codeOf } from '../recipes/lossy.ts'
 import type { LastingTab } from '../recipes/tabs.ts'
@@ -83,4 +85,27 @@ test.each(['task', 'job'])('`alsoCommit` in a %s keeps the bytes that it was cal
   const started = kind === 'task' ? queue.add('work', 30) : queue.map('work', inputs)
   await tabs.until(started.then((one): Promise<unknown> => one.result()))
   expect(textOrEmpty((await tabs.until(tab.client.getData('/row'))).data)).toBe('kept')
+})
+
+test('`map` after `job.delete` starts a new job with that id', async () => {
+  const old = await tabs.until(queue.map('work', [1, 2], { id: 'one' }))
+  await tabs.until(old.added)
+  for (const inputs of [[1, 2], [3]]) {
+    const found = await tabs.until(queue.job('one'))
+    // The deletion has to wait for these earlier changes.
+    const ended = Promise.all([...Array.from({ length: 10 }, () => found?.retry()), found?.delete()])
+    const [, job] = await tabs.until(Promise.all([ended, queue.map('work', inputs, { id: 'one' })]))
+    await tabs.until(job.added)
+    expect(await tabs.until(job.progress())).toMatchObject({ total: inputs.length, open: inputs.length })
+  }
+})
+
+test('the later of two offers with one id wins, also if the earlier one must load code', async () => {
+  const calls = { offer: () => () => undefined } as unknown as Calls
+  const services = new Services(tab, () => new Promise((resolve) => tab.clock.after(300, () => resolve(calls))))
+  const offer = (payload: object) => services.offer('print', payload, { id: 'me' })
+  await tabs.until(Promise.all([offer({ n: 1, print: () => null }), offer({ n: 2 })]))
+  expect(await tabs.until(services.instances('print'))).toMatchObject([{ payload: { n: 2 } }])
+  await tabs.until(Promise.all([offer({ n: 3 }), offer({ n: 4, print: () => null })]))
+  expect(await tabs.until(services.instances('print'))).toMatchObject([{ payload: { n: 4 }, functions: ['print'] }])
 })
