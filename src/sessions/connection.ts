@@ -72,6 +72,8 @@ export class ServerEnd {
    * an empty /zookeeper/config.
    */
   readonly standalone: boolean
+  /** See `ConnectionInfo.ensembleName`. */
+  readonly ensembleName: string | undefined
   /** `new`: there was no connect request yet; `joining`: its session is being created or moved. */
   phase: 'new' | 'joining' | 'open' = 'new'
   session: SessionId = NO_SESSION
@@ -113,11 +115,12 @@ export class ServerEnd {
   /** Tags of syncs that are confirmed, but whose replies must wait for a write before them. */
   readonly #confirmed = new Set<number>()
 
-  constructor(id: ConnectionId, { address, from, standalone = false }: ConnectionInfo) {
+  constructor(id: ConnectionId, { address, from, standalone = false, ensembleName }: ConnectionInfo) {
     this.id = id
     this.isLocal = from === 'page' || from === 'worker'
     this.overTcp = from === 'tcp'
     this.standalone = standalone
+    this.ensembleName = ensembleName
     this.address = address
     this.identities = address === '' ? [] : [{ scheme: 'ip', id: address }]
   }

@@ -63,6 +63,8 @@ export interface ConnectionInfo {
    * server.
    */
   readonly standalone?: boolean
+  /** A gateway's ensemble name, which this library's clients see as the data of /zookeeper. */
+  readonly ensembleName?: string | undefined
 }
 
 /**

@@ -1,3 +1,4 @@
+import { utf8 } from '../base/bytes.ts'
 import { ERROR_CODES } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { MultiReadOp, MultiResult } from '../jute/multi.ts'
@@ -93,10 +94,18 @@ export function answerRead(state: State, watches: WatchIndex, connection: Server
 
 /**
  * The znode as the client of this connection sees it. TCP clients get /zookeeper/config in
- * ZooKeeper's own format.
+ * ZooKeeper's own format, and keepers among them get the gateway's ensemble name in /zookeeper.
  */
-const nodeFor = (connection: ServerEnd, node: Znode | undefined): Znode | undefined =>
-  node?.path === CONFIG_PATH && connection.overTcp ? configForZooKeeper(node, connection.standalone) : node
+function nodeFor(connection: ServerEnd, node: Znode | undefined): Znode | undefined {
+  if (node === undefined || !connection.overTcp) return node
+  if (node.path === CONFIG_PATH) return configForZooKeeper(node, connection.standalone)
+  const { ensembleName, hasAdditions } = connection
+  if (node.path !== '/zookeeper' || ensembleName === undefined || !hasAdditions) return node
+  // Change a copy, not the tree's own znode.
+  const shown = node.copyForEra(node.era)
+  shown.data = utf8(ensembleName)
+  return shown
+}
 
 /** Returns the znode if this connection's client may read it, otherwise the error's name. */
 export const readableBy = (connection: ServerEnd, node: Znode | undefined): ReturnType<typeof readable> =>

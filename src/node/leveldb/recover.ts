@@ -81,7 +81,7 @@ export async function knowsSecret(store: LevelStore, tag: string): Promise<boole
 }
 
 /** Returns true if this replica is the only voter in the log's newest configuration. */
-function votesAlone({ replica, entries, baseConfig }: Recovered): boolean {
+export function votesAlone({ replica, entries, baseConfig }: Recovered): boolean {
   const config = entries.findLast(({ kind }) => kind === 'config') ?? baseConfig
   const voters = config === null ? [] : votersOfEntry(config)
   return voters.length === 1 && voters[0] === replica

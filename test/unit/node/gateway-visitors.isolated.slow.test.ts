@@ -67,7 +67,7 @@ test.each(['ctl', 'stat'] as const)('a client dispatches if a standalone gateway
 
 test('a client dispatches a queue for which the leader of an ensemble may not run', async () => {
   const { signaling, secret } = await group()
-  const ensemble = { name: 'home', secret, signal: signaling, create: 'always' } as const
+  const ensemble = { name: 'app', secret, signal: signaling, create: 'always' } as const
   const { address } = closedLater(await Gateway.start({ listen: HERE, data: folder(), ensemble }))
   const owner = await visit(at(address.port))
   await owner.addAuth('digest', 'ann:secret')

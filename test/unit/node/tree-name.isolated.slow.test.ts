@@ -26,6 +26,17 @@ test('a second name is refused, unless it shares the tree', async () => {
   await device({ ensemble: 'ann', server })
 })
 
+test("a gateway's ensemble owns the tree, although another name comes first", async () => {
+  const { signaling, secret } = await group()
+  const ensemble = { name: 'shop', secret, signal: signaling, create: 'always' } as const
+  const server = addressOf(closedLater(await Gateway.start({ listen: HERE, data: folder(), ensemble })))
+  const message = expect.stringMatching(/"blog".*"shop".*sharesTree: true.*--ensemble/)
+  await expect(device({ ensemble: 'blog', server })).rejects.toMatchObject({ ...REFUSED, message })
+  const blog = await device({ ensemble: 'blog', server, sharesTree: true })
+  await blog.create('/note', 'shared')
+  expect(textOf(await (await device({ ensemble: 'shop', server })).getData('/note'))).toBe('shared')
+})
+
 test('a wrong first name is corrected as the refusal says', async () => {
   const server = await startServer()
   await device({ ensemble: 'shpo', server })
