@@ -47,6 +47,15 @@ const PIECE_CHUNKS = 2
 /** The estimated bytes per node, excluding its data. EMPTY_BYTES is the size of an empty tree. */
 const NODE_BYTES = 110
 const EMPTY_BYTES = 1024
+/** A snapshot that is much smaller consists of fixed parts, and says little about a larger tree. */
+const CALIBRATION_BYTES = 64 * 1024
+
+/**
+ * Returns the factor that corrects later estimates. A small snapshot hardly lowers them, because a
+ * low estimate lets a tree outgrow its share of the quota.
+ */
+const correctionOf = (actual: number, guessed: number): number =>
+  Math.max(actual / guessed, (actual + CALIBRATION_BYTES) / (guessed + CALIBRATION_BYTES))
 
 /** A point-in-time snapshot that is being encoded. */
 interface Frozen {
@@ -63,7 +72,7 @@ export class SnapshotEncoder {
   readonly #server: ReplicaServer
   readonly #frozen = new Map<number, Frozen>()
   #lastId = 0
-  /** The actual size of the last snapshot, divided by its uncorrected estimate. */
+  /** The result of `correctionOf` for the last snapshot. */
   #correction = 1
 
   constructor(server: ReplicaServer) {
@@ -76,7 +85,8 @@ export class SnapshotEncoder {
 
   /** Calibrates the estimate with a snapshot of the current tree that was encoded elsewhere. */
   measured({ content }: ServerLogRecord): void {
-    this.#correction = content.reduce((sum, { length }) => sum + length, 0) / this.#guess()
+    const actual = content.reduce((sum, { length }) => sum + length, 0)
+    this.#correction = correctionOf(actual, this.#guess())
   }
 
   /** Registers a snapshot, and returns the id to pass to `next`. */
@@ -93,7 +103,8 @@ export class SnapshotEncoder {
       const { done, value } = source.next()
       if (done === true) {
         const frame = snapshotFrame(snapshot, lengths)
-        this.#correction = lengths.reduce((sum, length) => sum + length, frame.head.length) / guessed
+        const actual = lengths.reduce((sum, length) => sum + length, frame.head.length)
+        this.#correction = correctionOf(actual, guessed)
         this.#frozen.delete(id)
         return { chunks, frame }
       }
