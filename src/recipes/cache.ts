@@ -1,7 +1,7 @@
 // Imported helpers: `acrossSessions` runs a function, and runs it again in the next session if its
 // session expires. `untilAnswered` retries a step after a lost connection. `waitSignal` merges
 // `timeout` and `signal` into one signal. A `WrongNames` table lists the valid options, each with
-// wrong names for a "did you mean" warning.
+// wrong names for a "did you mean" hint.
 import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'

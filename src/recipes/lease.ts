@@ -5,7 +5,7 @@
 // Imported helpers: `ExactlyOnceWriter` commits a transaction exactly once, even if its reply is
 // lost. `untilAnswered` retries a step after a lost connection. `waitSignal` merges `timeout` and
 // `signal` into one signal. A `WrongNames` table lists the valid options, each with wrong names for
-// a "did you mean" warning.
+// a "did you mean" hint.
 import { hasCode } from '../base/errors.ts'
 import type { Op, Stat } from '../client/api.ts'
 import { refuse } from '../client/arguments.ts'

@@ -2,7 +2,7 @@
 // users share by reference counting. `OwnData` holds the data that such a node should have.
 // `acrossSessions` runs a function, and runs it again in the next session if its session expires.
 // `untilAnswered` retries a step after a lost connection. A `WrongNames` table lists the valid
-// options, each with wrong names for a "did you mean" warning.
+// options, each with wrong names for a "did you mean" hint.
 
 import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'

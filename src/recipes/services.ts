@@ -3,7 +3,7 @@
 // The *keeper* is the page's connection to the ensemble.
 //
 // Imported helpers: `waitSignal` merges `timeout` and `signal` into one signal. A `WrongNames`
-// table lists the valid options, each with wrong names for a "did you mean" warning.
+// table lists the valid options, each with wrong names for a "did you mean" hint.
 import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'

@@ -227,18 +227,15 @@ test('voters are chosen by hand: at the leader, of members that are there, and a
     pages[all.findIndex(({ replica }) => replica === one?.replica)] as Page
   const former = pageOf(first)
   const by = (page: Page, voters: readonly (number | undefined)[]) =>
-    page.evaluate(
-      (ids) => {
-        const changed = window.keeper.reconfig(ids as never)
-        // The call has taken its argument as it was.
-        ;(ids as unknown[]).length = 0
-        return changed.then(
-          () => 'done',
-          ({ code }) => code,
-        )
-      },
-      voters,
-    )
+    page.evaluate((ids) => {
+      const changed = window.keeper.reconfig(ids as never)
+      // The call has taken its argument as it was.
+      ;(ids as unknown[]).length = 0
+      return changed.then(
+        () => 'done',
+        ({ code }) => code,
+      )
+    }, voters)
   const chosen = [all[leading]?.replica, second?.replica, observer?.replica]
   expect(await by(former, chosen)).toBe('ConnectionLoss')
   expect(await by(leader, [])).toBe('BadArguments')

@@ -67,7 +67,8 @@ export async function holdsReplica({ db, directory }: LevelStore): Promise<boole
  * of a standalone gateway, gets this one, so that no other secret opens it afterwards.
  *
  * That happens only if its replica is the only voter, because a standalone gateway then still opens
- * the log after a mistyped secret. Any other log serves nobody without the voters' secret.
+ * the log after a mistyped secret. Any other log stays without a tag: it commits nothing without
+ * the voters' secret, but can be read offline.
  */
 export async function knowsSecret(store: LevelStore, tag: string): Promise<boolean> {
   const { db } = store
