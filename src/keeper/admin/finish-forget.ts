@@ -1,7 +1,7 @@
 // The steps of `Keeper.forget` after its commit point. Each is idempotent, and the next page that
 // opens a keeper repeats them if the call was interrupted. See member/local-data.ts.
 import { swallow } from '../../base/debug.ts'
-import { abortedBySignal } from '../../base/errors.ts'
+import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
 import { deleteForgotten, forgottenNames, sealForget, unsealedRecords } from '../../member/local-data.ts'
 import { attempt } from '../../signaling/uncaught.ts'
 import { bootstrapLock } from '../../storage/names.ts'
@@ -19,7 +19,12 @@ interface Waiting {
 
 /** Drops the group's secret, and closes the keepers of the user's other groups of its name. */
 export async function leaveGroup(name: string): Promise<void> {
-  for (const kept of await forgetGroup(name)) askOthersToEnd(kept, null)
+  const others = await forgetGroup(name).catch((cause: unknown) => {
+    if (!hasCode(cause, 'QuotaExceeded', 'StorageFailed')) throw cause
+    const state = `"${name}" is deleted, but its user is still signed in, until Keeper.forget succeeds.`
+    throw new KeeperError(cause.code, `${state} ${cause.message}`, { cause })
+  })
+  for (const kept of others) askOthersToEnd(kept, null)
 }
 
 /**
