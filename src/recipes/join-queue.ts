@@ -59,6 +59,24 @@ export function enterQueue(
 }
 
 /**
+ * Like `enterQueue` for an exclusive request, in a transaction of its own. The node's `czxid` is
+ * then higher than that of every node ahead of it, so that an election can use it as the epoch.
+ */
+export function enterAlone(
+  client: ZnodeClient,
+  random: Random,
+  queue: string,
+  data: Data,
+  signal: AbortSignal,
+): Promise<string> {
+  const created = new Promise<string>((resolve, reject) => {
+    const request = { prefix: `exclusive-${nonce(random)}-`, data, signal, isReady: undefined, resolve, reject }
+    void inTurn({ client }, queue, () => join(client, queue, [request]))
+  })
+  return unlessGivenUp(client, created, signal)
+}
+
+/**
  * Like `stealLock`, after this session's earlier requests have joined and before its later ones do.
  */
 export function stealInTurn(client: ZnodeClient, random: Random, queue: string, signal: AbortSignal): Promise<string> {
