@@ -12,6 +12,8 @@ declare global {
     lockHolds: Record<string, Hold>
     /** The holds that were live when the page continued, and the outcome of a write made then. */
     onReturn?: Promise<{ readonly live: string[]; readonly write: string }>
+    /** The result of a write that a returning page makes right after releasing its lost holds. */
+    afterRelease?: Promise<number>
   }
 }
 
@@ -312,17 +314,24 @@ test('a page keeps its default holds while it is blocked for long and the leader
   expect(await liveHolds(busy)).toEqual(['default', 'lost'])
 })
 
-test('after Back from a page that has ended its session, the first write succeeds @whole-browser', async () => {
+test('after Back from a page that has ended its session, a write succeeds unless it is under a lost lock @whole-browser', async () => {
   const tab = await puppets.open()
   let outcome: Awaited<Window['onReturn']>
   // The browser does not always keep the page.
   for (let n = 0; n < 6 && outcome === undefined; n++) {
     await visit(tab, `/test/browser/pages/blank.html?list${n}`)
     await hold(tab, 'pageshow')
+    await tab.page.evaluate(() =>
+      addEventListener('pageshow', () => {
+        for (const lost of Object.values(window.lockHolds)) void lost.release()
+        window.afterRelease = window.keeper.counter('returns').add(1)
+      }),
+    )
     await pause(2000)
     await visit(tab, `/test/browser/pages/blank.html?item${n}`)
     await tab.page.goBack()
     outcome = await tab.page.evaluate(() => window.onReturn)
   }
-  expect(outcome).toEqual({ live: [], write: 'done' })
+  expect(outcome).toEqual({ live: [], write: expect.stringMatching(/^LockLostError: .*the lock "default"/) })
+  expect(await tab.page.evaluate(() => window.afterRelease)).toBe(1)
 })
