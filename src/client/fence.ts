@@ -166,7 +166,7 @@ export class Fence implements Disposable {
   }
 }
 
-/** The fence of a write that was called under no hold, or that overwrites nobody's data. */
+/** The fence of a write that was called under no hold, or that overwrites no data. */
 export const NO_FENCE: Fence = new Fence([], 'conditional', async () => null)
 
 /** True if the operation replaces or deletes a node, whatever its version is. */
