@@ -4,11 +4,14 @@ const KEY: unique symbol = Symbol.for('tabkeeper:serverLogs')
 
 /** What a task worker may ask a replicator. */
 interface ServerLog {
-  /** Resolves with true if the tree takes less than `TREE_SHARE` of the quota. */
+  /** Resolves with true if the tree takes less than `TREE_SHARE` of the quota and of its limit. */
   readonly hasRoom: () => Promise<boolean>
 }
 
-/** A log needs three times the size of its tree, or it is compacted more often. */
+/**
+ * The share of the quota, and of `treeBytesMax`, that results may fill. A log needs three times the
+ * size of its tree, or it is compacted more often.
+ */
 export const TREE_SHARE: number = 1 / 3
 /** The bytes that an unknown quota is taken to have: the smallest default, that on Cloudflare. */
 export const ASSUMED_QUOTA: number = 32 * 1024 * 1024

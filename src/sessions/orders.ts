@@ -195,6 +195,8 @@ export interface ReplicaServer {
    * own clients. It prepares and applies the writes of other replicas regardless.
    */
   limitTree?(bytesMax: number): void
+  /** Returns the size of the applied tree as a fraction of that limit. */
+  shareOfLimit?(): number
   /**
    * Turns a request into a txn, checked against the tree and everything that is prepared and not
    * yet applied. Never fails: a request that cannot be done becomes an error txn. Txns are

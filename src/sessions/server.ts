@@ -258,6 +258,10 @@ export class Server implements ReplicaServer {
     this.#clients.treeBytesMax = bytesMax
   }
 
+  shareOfLimit(): number {
+    return this.#state.tree.bytes / this.#clients.treeBytesMax
+  }
+
   startLeading(now: number): void {
     this.#leader = new Leader(this.#state, this.#options, now)
   }

@@ -29,11 +29,12 @@ async function votingLeader() {
   const parts = {
     servers,
     ensemble: ENSEMBLE,
-    replica: { vote: { reached: () => undefined, runWitness: async () => true } },
+    replica: { vote: { reached: () => undefined, runWitness: async () => true }, setQuota: async () => undefined },
     now: () => now,
     code: async () => ({
       openLog: async (_: unknown, __: string, over: AbortSignal, activity: LogActivity) => {
         connection = { over, activity }
+        return { summary: { quota: 1e9 } }
       },
       writeLog: async (_: unknown, { vote }: { readonly vote: PageVoter }) => {
         isVoting = await vote.runWitness('{}', 0)

@@ -8,6 +8,8 @@ export class FakeReplica implements ServerLogReplica {
   takeRecords: ServerLogReplica['takeRecords'] = async () => false
   setRecordsAside: ServerLogReplica['setRecordsAside'] = async () => undefined
   findKnownRecord = async (): Promise<number> => -1
+  setQuota = async (): Promise<void> => undefined
+  fullnessUnder = async (): Promise<number> => 0
   snapshotBytes = async (): Promise<number> => 0
   beginSnapshot = async (): Promise<null> => null
   nextSnapshotPiece = (): Promise<never> => Promise.reject(new Error('no snapshot was begun'))

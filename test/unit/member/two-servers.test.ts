@@ -14,11 +14,11 @@ test('a page votes at a second server only when it has ended its vote at the fir
   const parts = {
     servers: { keepers: ['wss://one/', 'wss://two/'], status: [], roundTrip: 0 },
     ensemble: 'e'.repeat(32) as EnsembleId,
-    replica: { vote },
+    replica: { vote, setQuota: async () => undefined },
     now: () => 0,
     code: async () => ({
-      openLog: async () => null,
-      writeLog: (_: null, replica: { readonly vote: PageVoter }) => new Promise(() => voters.push(replica.vote)),
+      openLog: async () => ({ summary: { quota: 1e9 } }),
+      writeLog: (_: unknown, replica: { readonly vote: PageVoter }) => new Promise(() => voters.push(replica.vote)),
     }),
   }
   const replicator = new LogReplicator(parts as unknown as LogReplicatorParts)
