@@ -11,7 +11,8 @@ import { isSameCall } from '../task-model/records/nonce.ts'
 import { encodeRecord, readRecord } from '../task-model/records/task-record.ts'
 import { failedOp, submit } from '../task-model/transitions.ts'
 import { planKey } from './deduplication.ts'
-import { type GuardedTask, noDependency, taken } from './guarded-submit.ts'
+import { type GuardedTask, noDependency, refusalOf } from './guarded-submit.ts'
+import { differenceFrom } from './known-id.ts'
 
 /** The most bytes in a transaction, and what an operation takes besides its path and data. */
 const BYTES_MAX: number = 768 * 1024
@@ -39,7 +40,7 @@ async function firstMissing(
 
 /** Reads the task's conditions, so that a duplicate or a refusal does not fail the transaction. */
 export async function planShare(context: QueueContext, paths: QueuePaths, task: GuardedTask): Promise<Share> {
-  const { id, record, dedup, joinsSameId } = task
+  const { id, record, dedup } = task
   const check = (one: string): Op => ({ op: 'check', path: paths.record(one), version: -1 })
   try {
     const [node, missing, plan] = await Promise.all([
@@ -47,7 +48,10 @@ export async function planShare(context: QueueContext, paths: QueuePaths, task: 
       firstMissing(context, paths, record.after),
       dedup === null ? { ops: [], record } : planKey(context, paths, task, dedup),
     ])
-    if ('join' in plan) return { ops: [], outcome: { id: plan.join } }
+    if ('join' in plan) {
+      const error = node && (await differenceFrom(context.client, paths, task, node))
+      return { ops: [], outcome: error === null ? { id: plan.join } : { error } }
+    }
     if (missing !== undefined) throw noDependency(missing)
     const checks = record.after.map(check)
     if (node === null)
@@ -56,8 +60,8 @@ export async function planShare(context: QueueContext, paths: QueuePaths, task: 
         outcome: { id },
         adds: task,
       }
-    const joins = joinsSameId && readRecord(node.data)?.name === record.name
-    return { ops: [...checks, check(id)], outcome: joins ? { id } : { error: taken(id) } }
+    const error = await refusalOf(context.client, paths, task, node)
+    return { ops: [...checks, check(id)], outcome: error === null ? { id } : { error } }
   } catch (error) {
     return { ops: [], outcome: { error } }
   }

@@ -23,9 +23,10 @@ export interface CallFields {
   /** False if the task has the option `waitForCopy: false`. */
   readonly waitsForCopy: boolean
   /**
-   * The digest of a job's inputs in this task. Omitted if a split has added it.
+   * The digest of the task's input, or of a job's inputs in this task. Omitted if a split has added
+   * it, or `add` without an id.
    *
-   * STORED(0.4): Its tasks have none.
+   * STORED(0.4): Its tasks have none. STORED(0.9): Only the tasks of its jobs have one.
    */
   readonly inputDigest?: string | undefined
 }

@@ -92,9 +92,9 @@ test('an item in its backoff holds up only an ordered group', async () => {
   expect([await tabs.until(line.result()), taken()]).toEqual([numbers(20), numbers(20)])
 })
 
-test('a job without an id numbers the results as they arrive', async () => {
+test('a job without an id keeps the indexes too', async () => {
   special.set(0, () => sleep(5000)).set(1, () => sleep(2000))
-  expect(await tabs.until((await second(await first(3), {})).result())).toEqual([2, 1, 0])
+  expect(await tabs.until((await second(await first(3), {})).result())).toEqual([0, 1, 2])
 })
 
 test.each([

@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
-import { captureWarnings } from '../../fixtures/warnings.ts'
 import { Browser } from '../files/stage.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 import { loadTree } from './tree-recording.ts'
@@ -145,9 +144,8 @@ test.each([
   const stamp = async (n: number, { shared }: TaskContext): Promise<string> => `${await shared.text()} ${n}`
   await tabs.until(here.queue.worker({ stamp }))
   await tabs.pass(15_000)
-  const warn = captureWarnings()
-  await tabs.until((await map(here, 'another logo')).added)
-  expect([tabs.held, String(warn.mock.calls)]).toEqual([0, expect.stringContaining('another shared value')])
+  await expect(map(here, 'LOGO')).rejects.toMatchObject({ code: 'NodeExists', path: 'shared' })
+  expect(tabs.held).toBe(0)
   expect(await tabs.until((await map(here, 'logo')).result())).toEqual(['logo 0', 'logo 1', 'logo 2'])
 })
 
@@ -162,14 +160,11 @@ test('a job with an id has the results of another job in the order of its inputs
   ])
 })
 
-test('another shared value causes a warning, and the option after is refused', async () => {
-  const warn = captureWarnings()
+test('another shared value and the option after are refused', async () => {
   const map = (options: object) => tabs.until(here.queue.map('a', [1], { id: 'j', ...options }))
   await map({ shared: { width: 1, model: photo() } })
   await map({ shared: { model: photo(), width: 1 } })
-  expect(warn).not.toHaveBeenCalled()
-  await map({ shared: { width: 2, model: photo() } })
-  expect(String(warn.mock.calls)).toMatch(/another shared value/)
+  await expect(map({ shared: { width: 2, model: photo() } })).rejects.toThrow(/another shared value/)
   await expect(map({ after: [] })).rejects.toMatchObject({
     code: 'BadArguments',
     path: 'after',

@@ -1,0 +1,124 @@
+// Keeps a `map` call from yielding the results of another call with its id. `map` resolves before
+// an iterator has been compared, and before a call that is still adding has stored all its inputs.
+import { swallow } from '../../base/debug.ts'
+import { hasCode } from '../../base/errors.ts'
+import { unlessAborted } from '../../client/abort.ts'
+import { repeatable } from '../../client/retrying/after-stop.ts'
+import { WakeSignal } from '../../recipes/wake-signal.ts'
+import type { QueueContext } from '../../task-model/queue-context.ts'
+import type { QueuePaths } from '../../task-model/queue-paths.ts'
+import { JobIncompleteError, TaskError } from '../../task-model/task-error.ts'
+import { compareTasks } from './compare-inputs.ts'
+import type { Gate, Opening, Results } from './job.ts'
+import { JobTracker } from './job-tracker.ts'
+import type { JobPlan } from './job-writer.ts'
+import { includes, type Span, spanOf, union } from './spans.ts'
+
+/**
+ * The gate is open while all stored inputs are known to be those of the call: it has created the
+ * job, or compared it under the job's lock. While another call is adding, which may never end, the
+ * gate itself compares the tasks that have been stored so far.
+ */
+export class ResultGate implements Gate {
+  readonly #context: QueueContext
+  readonly #paths: QueuePaths
+  readonly #plan: JobPlan
+  readonly #opening: Opening
+  #isOpen = false
+  /** Set if the call has stopped adding because of an error. */
+  #failure: { readonly error: unknown } | null = null
+  readonly #news = new WakeSignal()
+  #tracker: JobTracker | undefined
+  /** The tasks that the gate has compared, and their items. */
+  readonly #compared = new Set<string>()
+  #spans: readonly Span[] = []
+  /** The end of the last comparison. They run one after the other. */
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor(context: QueueContext, paths: QueuePaths, plan: JobPlan, opening: Opening) {
+    this.#context = context
+    this.#paths = paths
+    this.#plan = plan
+    this.#opening = opening
+  }
+
+  open(): void {
+    this.#isOpen = true
+    this.#news.wake()
+  }
+
+  /** Notes that another call has the lock. The inputs of a complete job cannot change any more. */
+  standBy(): void {
+    if (this.#opening.stored.head.total === null) this.#isOpen = false
+    this.#news.wake()
+  }
+
+  fail(error: unknown): void {
+    this.#failure = { error }
+    if (hasCode(error, 'NodeExists')) this.#isOpen = false
+    this.#news.wake()
+  }
+
+  async *pass<Out>(results: Results<Out>, signal: AbortSignal | undefined): Results<Out> {
+    const confirm = (): Promise<void> => unlessAborted(this.#confirmInTurn(), signal)
+    try {
+      for await (const result of results) {
+        if (!this.#isOpen && !includes(this.#spans, result.index)) await confirm()
+        yield result
+      }
+    } catch (error) {
+      // A failure or a cancellation may be that of another call too.
+      if (error instanceof TaskError || error instanceof JobIncompleteError) {
+        await confirm().catch((other: unknown) => hasCode(other, 'NodeExists') && Promise.reject(other))
+      }
+      throw error
+    }
+    await confirm()
+  }
+
+  confirm(): Promise<void> | null {
+    // An incomplete job stays so if the holder of its lock differs, which fails its dependents. So
+    // they need not wait for an iterator, which may only yield once they have been added.
+    const isHolder = this.#plan.inputs.phase !== 'standby' && this.#failure === null
+    return this.#isOpen || (isHolder && this.#opening.stored.head.total === null) ? null : this.#confirmInTurn()
+  }
+
+  #confirmInTurn(): Promise<void> {
+    const confirmed = this.#last.then(() => this.#confirm())
+    // The caller gets the error.
+    this.#last = confirmed.catch(swallow())
+    return confirmed
+  }
+
+  async #confirm(): Promise<void> {
+    const { inputs } = this.#plan
+    if (!this.#isOpen) await this.#opening.decided
+    for (; !this.#isOpen; await this.#news.wait()) {
+      const failure = this.#failure
+      // A collection can still be compared after the call has stopped, but an iterator is closed.
+      if (failure !== null && (inputs.size === null || hasCode(failure.error, 'NodeExists'))) throw failure.error
+      if (inputs.size !== null) return this.#compareStored()
+      if (inputs.phase !== 'standby') continue
+      const { total, call } = this.#opening.stored.head
+      if (inputs.sourceJob !== null) {
+        if (call?.source === inputs.sourceJob.key.prefix) return
+      } else if (total === null) return this.#compareStored()
+    }
+  }
+
+  async #compareStored(): Promise<void> {
+    const { givenId, inputs } = this.#plan
+    this.#tracker ??= new JobTracker(this.#context, this.#paths, this.#opening.key)
+    const tracker = this.#tracker
+    await repeatable(this.#context, () => tracker.read())
+    const tasks = [...tracker.tasks.values()].filter(({ id }) => !this.#compared.has(id))
+    // A task without a digest is a part of a batch that has split, and that batch has the digest.
+    const digested = tasks.filter(({ digest }) => digest !== null)
+    await compareTasks({ givenId, inputs, tracker, signal: undefined }, digested).catch((error: unknown) => {
+      // An iterator that was closed meanwhile only seems to have fewer inputs.
+      throw inputs.size === null && this.#failure !== null ? this.#failure.error : error
+    })
+    for (const { id } of tasks) this.#compared.add(id)
+    this.#spans = union([...this.#spans, ...tasks.map(({ range }) => spanOf(range))])
+  }
+}
