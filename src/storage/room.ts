@@ -32,6 +32,16 @@ export const isOutOfSpace = (error: unknown): boolean => String(error).includes(
 export const estimate = async (): Promise<StorageEstimate> =>
   (await globalThis.navigator?.storage?.estimate().catch(swallow())) ?? {}
 
+/**
+ * Resolves with the bytes that this site stores, or with 0 if the browser reports nothing. It waits
+ * for a running measurement, whose allocation the browser would count too.
+ */
+export function siteUsage(): Promise<number> {
+  const read = async (): Promise<number> => (await estimate()).usage ?? 0
+  if (!isChromium()) return read()
+  return navigator.locks.request(PROBE_FOLDER, { signal: AbortSignal.timeout(ANSWER_MS) }, read).catch(read)
+}
+
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
 
 /** A lower bound of the quota in bytes, and until when it holds. */

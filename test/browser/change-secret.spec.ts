@@ -4,6 +4,7 @@ import { HOSTS, type ServerHost } from '../integration/servers/hosts.ts'
 import { expect, type Page } from './fixtures.ts'
 import { open } from './in-page.ts'
 import { test as base, HERE } from './servers.ts'
+import { usageOf } from './site-usage.ts'
 
 const [OLD, NEW, THIRD] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte)) as [Uint8Array, Uint8Array, Uint8Array]
 
@@ -188,10 +189,9 @@ test('without space the old secret stays valid; with space the old log goes, and
   const [page] = (await profile.tabs(1)) as [Page]
   const session = await page.context().newCDPSession(page)
   const leaveFree = async (bytes: number): Promise<void> => {
-    const { usage = 0 } = await page.evaluate(() => navigator.storage.estimate())
     await session.send('Storage.overrideQuotaForOrigin', {
       origin: new URL(page.url()).origin,
-      quotaSize: usage + bytes,
+      quotaSize: (await usageOf(page)) + bytes,
     })
   }
   const databases = async (pattern: RegExp): Promise<unknown[]> =>

@@ -2,6 +2,7 @@ import { expect, type Page } from './fixtures.ts'
 import { open } from './in-page.ts'
 import { SECRET } from './secret.ts'
 import { test } from './servers.ts'
+import { usageOf } from './site-usage.ts'
 
 // With 2.5 MB free, a replica refuses every write that adds data.
 test('a device whose disk fills during a task returns it, and works again when it has room', async ({
@@ -20,7 +21,7 @@ test('a device whose disk fills during a task returns it, and works again when i
         .then(() => 'written', String),
     )
   await phone.exposeFunction('fillDisk', async () => {
-    const { usage } = await devtools.send('Storage.getUsageAndQuota', { origin })
+    const usage = await usageOf(phone)
     await devtools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: usage + 2_500_000 })
     await expect.poll(writeOnPhone, { intervals: [5000] }).toContain('QuotaExceeded')
   })

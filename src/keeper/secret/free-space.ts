@@ -2,7 +2,7 @@
 
 import { KeeperError } from '../../base/errors.ts'
 import { bytesOfCopy } from '../../storage/copy-size.ts'
-import { estimate, hasRoom } from '../../storage/room.ts'
+import { hasRoom, siteUsage } from '../../storage/room.ts'
 
 export interface SpaceNeeded {
   /** The estimated size of the copy, in bytes. */
@@ -12,13 +12,12 @@ export interface SpaceNeeded {
 }
 
 export async function spaceFor(tree: { readonly znodes: number; readonly dataBytes: number }): Promise<SpaceNeeded> {
-  const { usage = 0 } = await estimate()
-  return { bytes: bytesOfCopy(tree), usage }
+  return { bytes: bytesOfCopy(tree), usage: await siteUsage() }
 }
 
 /** Rejects with QuotaExceeded unless the space is free. */
 export async function demandSpace(needs: SpaceNeeded): Promise<void> {
-  const { usage = 0 } = await estimate()
+  const usage = await siteUsage()
   // Whatever the site has stored since the estimate may have been added to the tree.
   const bytes = needs.bytes + Math.max(0, usage - needs.usage)
   if (await hasRoom(bytes)) return

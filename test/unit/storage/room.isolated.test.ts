@@ -31,3 +31,26 @@ test('the quota is proven again every ten seconds where that is cheap', async ()
 test('a private window, where allocating fills memory, allocates rarely and little more than is wanted', async () => {
   expect(await allocationsIfOneTakes(300)).toEqual([56e6])
 })
+
+test('the space that a change of the secret needs excludes the allocation of a running measurement', async () => {
+  let usage = 0
+  let lock: Promise<unknown> = Promise.resolve()
+  /** Starts the call while a measurement holds its lock and has allocated 900 kB. */
+  const duringMeasurement = <T>(call: () => Promise<T>): Promise<T> => {
+    usage = 900_000
+    lock = new Promise((resolve) => setTimeout(resolve)).then(() => {
+      usage = 0
+    })
+    return call()
+  }
+  vi.resetModules()
+  const { demandSpace, spaceFor } = await import('../../../src/keeper/secret/free-space.ts')
+  vi.stubGlobal('navigator', {
+    storage: { estimate: async () => ({ usage, quota: 1_000_000 }), getDirectory: () => Promise.reject() },
+    locks: { request: (_name: string, _options: unknown, run: () => unknown) => lock.then(run) },
+  })
+
+  const needs = await duringMeasurement(() => spaceFor({ znodes: 0, dataBytes: 2_000_000 }))
+  expect(needs).toEqual({ bytes: 3_500_000, usage: 0 })
+  await expect(duringMeasurement(() => demandSpace(needs))).rejects.toThrow('needs 4 MB')
+})

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AWAKE, type Page, Puppets } from '../../../browser/puppets.ts'
 import { serve } from '../../../browser/serve.ts'
+import { usageOf } from '../../../browser/site-usage.ts'
 import { HOSTS } from '../../servers/hosts.ts'
 
 interface Scene {
@@ -56,8 +57,6 @@ const call = <N extends keyof Operations>(page: Page, name: N, input?: Parameter
     `import('/test/integration/nemesis/space/page.ts').then((page) => page.${name}(${JSON.stringify(input) ?? ''}))`,
   ) as Promise<Awaited<ReturnType<Operations[N]>>>
 
-const usage = (page: Page): Promise<number> =>
-  page.evaluate(async () => (await navigator.storage.estimate()).usage ?? 0)
 const show = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 
 type Server = ReturnType<typeof HOSTS.leveldb> | null
@@ -85,8 +84,8 @@ async function drain(browser: Puppets, scene: DrainScene): Promise<string> {
   const added = await call(first, 'addChanges', changes)
   // The journals are emptied two seconds after the last write.
   await sleep(2500)
-  if (leftByCache !== undefined) await call(first, 'cache', quota - (await usage(first)) - leftByCache)
-  const full = await usage(first)
+  if (leftByCache !== undefined) await call(first, 'cache', quota - (await usageOf(first)) - leftByCache)
+  const full = await usageOf(first)
   assert.ok(full > quota / 3, `only ${show(full)} are stored`)
   await browser.kill()
 
@@ -98,11 +97,11 @@ async function drain(browser: Puppets, scene: DrainScene): Promise<string> {
     const now = await call(page, 'sentSoFar')
     stalls = now > sent ? 0 : stalls + 1
     sent = now
-    assert.ok(stalls < 60, `${sent} of ${added} changes are sent, in ${show(await usage(page))}`)
+    assert.ok(stalls < 60, `${sent} of ${added} changes are sent, in ${show(await usageOf(page))}`)
   }
   await call(page, 'drained')
   await demandHealthy(pages)
-  return `${added} changes in ${show(full)} are sent; ${show(await usage(page))} then`
+  return `${added} changes in ${show(full)} are sent; ${show(await usageOf(page))} then`
 }
 
 async function play(browser: Puppets, scene: Scene, server: Server): Promise<string> {
@@ -116,7 +115,7 @@ async function play(browser: Puppets, scene: Scene, server: Server): Promise<str
   const acknowledged = await call(before[0], 'run', scene.items)
   assert.equal(await call(before[0], 'addFiles'), 'QuotaExceeded')
   await demandHealthy(before)
-  const full = await usage(before[0])
+  const full = await usageOf(before[0])
   assert.ok(full > scene.quota / 2, `only ${show(full)} are stored`)
   await browser.kill()
 
@@ -128,7 +127,7 @@ async function play(browser: Puppets, scene: Scene, server: Server): Promise<str
   const began = performance.now()
   const seconds = (): number => Math.round((performance.now() - began) / 1000)
   for (; ; await sleep(500)) {
-    const here = await usage(page)
+    const here = await usageOf(page)
     const there = (await server?.bytes()) ?? 0
     if (here < REMAINDER && there < REMAINDER / 4 && (await call(page, 'write'))) {
       await demandHealthy(after)
