@@ -97,8 +97,6 @@ function mistakeIn(cron: string): string | null {
   if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
     return 'uses AWS cron syntax: leave out the year, and count weekdays from 0 for Sunday'
   if (/,\s|\s,/.test(cron)) return 'has a space next to a comma: write a list as 9,17'
-  if (/^\d{1,2}([./-])\d{1,2}\1\d{2,4}\b.*:/.test(cron) && !/^\d{1,2}\/\d/.test(cron))
-    return 'is an ambiguous date: write it as 2099-02-01T09:00'
   if (/^(\d{1,2}:\d\d(:\d\d)?|[a-z]+)$/i.test(cron)) return `is not a cron line: ${example}`
   return null
 }

@@ -7,7 +7,7 @@ import { decodeRecord, encodeRecord, type TaskRecord } from './task-record.ts'
  * When a schedule adds tasks: at the times of a cron expression, or at a fixed interval.
  *
  * - `cron` has five fields, or six with seconds first. `tz` (or `timezone`) is an IANA name such as
- *   `Europe/Vienna`, and defaults to UTC.
+ *   `Europe/Vienna`, and defaults to UTC. An ambiguous abbreviation such as `BST` is refused.
  * - `every` is the interval in milliseconds, from 100 ms to 366 days. Fractions are rounded.
  * - `start`, a Date or milliseconds since 1970, is the earliest time for a task. Intervals are
  *   counted from it, by default from now. If it is in the past, a cron schedule begins now, and a
