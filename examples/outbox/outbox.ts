@@ -14,7 +14,7 @@ export type ChangeName = keyof Changes
 /** Configures the queue before any worker starts, so that no change is sent out of order. */
 export async function openOutbox(keeper: Keeper): Promise<Outbox> {
   const outbox = keeper.queue<Changes>('outbox')
-  await outbox.configure({ eachGroup: { ordered: true, stopOnFailure: true }, keep: 0 })
+  await outbox.configure({ eachGroup: { ordered: true }, keep: 0 })
   return outbox
 }
 

@@ -219,7 +219,7 @@ test.each([
 })
 
 test.each([1, 2])('an ordered job whose model loads at none of %i workers fails promptly', async (workers) => {
-  await tabs.until(here.queue.configure({ eachGroup: { ordered: true } }))
+  await tabs.until(here.queue.configure({ eachGroup: { ordered: true, stopOnFailure: false } }))
   for (const _ of numbers(workers)) await tabs.work('page', handlers)
   const job = await map('work', numbers(40))
   await tabs.pass(29_000)

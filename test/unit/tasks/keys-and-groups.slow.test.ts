@@ -15,7 +15,7 @@ afterEach(async () => {
 })
 
 const NAMES = ['plain', 'notes/7', 'Ann Lee', '*', 'zookeeper', '__proto__', '😀'.repeat(255)]
-const STOPS = { concurrency: 1, ordered: true, stopOnFailure: true }
+const STOPS = { ordered: true, stopOnFailure: true }
 
 describe.each(NAMES)('name %#', (name) => {
   test('is a dedup key and a group', async () => {
@@ -34,7 +34,7 @@ describe.each(NAMES)('name %#', (name) => {
     // 0.6 has dropped the fields that it did not know, and with them the given names.
     const names = release === '0.6' ? NAMES.map(storedTaskId) : NAMES
     const groups = Object.fromEntries(names.map((one) => [one, STOPS]))
-    const config = { maxPending: 50, eachGroup: { concurrency: 1, ordered: true }, groups }
+    const config = { maxPending: 50, eachGroup: { ordered: true, stopOnFailure: false }, groups }
     if (release !== 'today') loadTree(tabs, release, 'rewritten-groups')
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
@@ -53,17 +53,18 @@ describe.each(NAMES)('name %#', (name) => {
     const { value } = await tabs.until(queue.tasks({ group: name, state: ['waiting', 'blocked'] }).next())
     expect(value).toMatchObject({ id: stopped.id, group: name })
 
-    await tabs.until(queue.configure({ groups: { [name]: { ordered: true } } }))
+    await tabs.until(queue.configure({ groups: { [name]: { stopOnFailure: false } } }))
     expect(await tabs.until(stopped.result())).toBe(2)
   })
 
   test('finds its limits in the configuration, so that they can be edited', async () => {
     const { queue } = await tabs.openQueue()
-    const configured = await tabs.until(queue.configure({ groups: { [name]: { concurrency: 0 }, other: {} } }))
+    const other = { weight: 3 }
+    const configured = await tabs.until(queue.configure({ groups: { [name]: { concurrency: 0 }, other } }))
     expect(Object.keys(configured.groups ?? {})).toEqual([name, 'other'])
     const { groups = {} } = await tabs.until(queue.configure({ maxPending: 5 }))
     await tabs.until(queue.configure({ groups: { ...groups, [name]: { ...groups[name], weight: 2 } } }))
-    expect((await tabs.until(queue.config())).groups).toEqual({ [name]: { concurrency: 0, weight: 2 }, other: {} })
+    expect((await tabs.until(queue.config())).groups).toEqual({ [name]: { concurrency: 0, weight: 2 }, other })
   })
 })
 

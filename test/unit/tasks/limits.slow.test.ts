@@ -56,7 +56,7 @@ describe('groups', () => {
     await tabs.until(queue.addAll([...many(20, 'a'), ...many(40, 'b')]))
     await tabs.dispatch()
     while (starts.length < 15) await tabs.pass(50)
-    await tabs.until(queue.configure({ groups: {} }))
+    await tabs.until(queue.configure({ groups: { a: undefined } }))
     while (starts.length < 27) await tabs.pass(50)
     const after = starts.slice(17, 27).map(({ text }) => text.charAt(0))
     expect(after.filter((group) => group === 'b')).toHaveLength(5)

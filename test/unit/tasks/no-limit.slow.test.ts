@@ -73,7 +73,8 @@ describe('with a worker in another page', () => {
     await tabs.until(page.queue.configure({ concurrency: 1, maxPending: 1, keepFor: 1, rate: { limit: 1, per: 1 } }))
     const groups = { gold: { concurrency: NONE, rate } }
     const limits = { concurrency: NONE, maxPending: NONE, keepFor: NONE, keep: NONE, keepFailed: NONE, rate, groups }
-    const expected = { keep: NONE, keepFailed: NONE, groups: { gold: {} } }
+    // A named group keeps its `Infinity`, which lifts a limit of `eachGroup`.
+    const expected = { keep: NONE, keepFailed: NONE, groups }
     expect(await tabs.until(page.queue.configure(limits))).toEqual(expected)
     expect((await tabs.until(other.queue.config())).keep).toBe(NONE)
     await tabs.until(other.queue.pause())

@@ -11,7 +11,8 @@ afterEach(() => tabs.close())
 
 const paths = new QueuePaths('q')
 const ORDERED = { concurrency: 1, ordered: true }
-const STOPPING = { ...ORDERED, stopOnFailure: true }
+const STOPPING = { ordered: true, stopOnFailure: true }
+const CONTINUING = { ordered: true, stopOnFailure: false }
 
 /** Opens a queue in which only `stops` has the setting, for every group but `lax`. */
 async function stored(further: object = {}): Promise<QueueTab> {
@@ -45,7 +46,9 @@ async function runsAfterFailure({ queue }: QueueTab): Promise<string[]> {
   return ran
 }
 
-const MERGED = { eachGroup: STOPPING, groups: { strict: STOPPING, lax: ORDERED } }
+const MERGED = { eachGroup: STOPPING, groups: { strict: STOPPING, lax: CONTINUING } }
+/** The fields that no program has set, and that keep the meaning of the old configuration. */
+const pinned = expect.arrayContaining(['lax stopOnFailure'])
 
 describe.each([true, false])("with a dispatcher in the leader's process: %s", (isInLeadersProcess) => {
   const dispatch = async (): Promise<void> => {
@@ -58,7 +61,8 @@ describe.each([true, false])("with a dispatcher in the leader's process: %s", (i
     const page = await stored({ pausedJobs: ['job:0123abcd:'] })
     expect(await tabs.until(page.queue.config())).toEqual(MERGED)
     await dispatch()
-    expect(await nodesOf(page)).toEqual({ settings: { ...MERGED, pausedJobs: ['job:0123abcd:'] }, hasStops: false })
+    const settings = { ...MERGED, pinned, pausedJobs: ['job:0123abcd:'] }
+    expect(await nodesOf(page)).toEqual({ settings, hasStops: false })
     expect(await runsAfterFailure(page)).toEqual(['bad'])
     expect(tabs.problems).toEqual([])
   })
@@ -83,9 +87,9 @@ describe.each([true, false])("with a dispatcher in the leader's process: %s", (i
 
   test('a setting that is turned off before the first term stays off', async () => {
     const page = await stored()
-    await tabs.until(page.queue.configure({ groups: { strict: { ordered: true } } }))
+    await tabs.until(page.queue.configure({ groups: { strict: { stopOnFailure: false } } }))
     expect(await nodesOf(page)).toEqual({
-      settings: { eachGroup: STOPPING, groups: { strict: ORDERED } },
+      settings: { eachGroup: STOPPING, groups: { strict: CONTINUING, lax: CONTINUING }, pinned },
       hasStops: false,
     })
     await dispatch()

@@ -188,7 +188,7 @@ const QUEUES: Record<string, readonly [string, (queue: Queue, release: string) =
       const runs = await work(queue)
       await tabs.pass(2000)
       expect([runs, (await tabs.until(queue.config())).eachGroup]).toMatchObject([[], { stopOnFailure: true }])
-      await tabs.until(queue.configure({ eachGroup: { ordered: true } }))
+      await tabs.until(queue.configure({ eachGroup: { stopOnFailure: false } }))
       expect(await resultOf(queue, 'next')).toBe('next')
     },
   ],

@@ -161,7 +161,7 @@ describe.each(['the leader', 'a page'])('with a dispatcher in %s', (place) => {
     await map([1, 2, 'bad'], { group: 'g' })
     await tabs.visitAfter(100)
     expect(await stored()).toEqual([true, 3])
-    await tabs.until(here.queue.configure({ keep: 0, keepFailed: 0, eachGroup: {} }))
+    await tabs.until(here.queue.configure({ keep: 0, keepFailed: 0, eachGroup: undefined }))
     await tabs.settle()
     expect(await stored()).toEqual([false, 0])
   })

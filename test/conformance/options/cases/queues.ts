@@ -332,7 +332,7 @@ export const QUEUES: readonly Case[] = [
   ...vary('QueueAdmin.configure', { wide }, { 'rate.limit': [1, Infinity], 'rate.per': [3000] }, { base: { rate } }),
   ...ofGroups('eachGroup'),
   ...ofGroups('groups'),
-  // An entry of `groups` replaces `eachGroup`.
+  // An entry of `groups` inherits from `eachGroup`.
   ...vary('QueueAdmin.configure', { wide }, {}, { base: { eachGroup: { concurrency: 1 }, groups: { weight: 1 } } }),
   ...vary('QueueAdmin.configure', { narrow }, { 'groups.weight': [3, 0.5, 1] }, { base: { concurrency: 1 } }),
   ...vary('QueueAdmin.configure', { narrow }, { 'eachGroup.weight': [3] }, { base: { concurrency: 1, groups: {} } }),
