@@ -226,7 +226,7 @@ describe.each(recordedSince('0.3'))('the queues of %s', (release) => {
     await tabs.dispatch({ depose: true }, 10_000, true)
     await tabs.pass(15_000, 500)
     for (const [name, [, finish]] of stored) await finish(page.another(name), release)
-  }, 120_000)
+  })
 
   test('have records that are written back with the same meaning', async () => {
     const headerOf = (data: Uint8Array): object => {
