@@ -59,6 +59,6 @@ export class DroppedNotices {
     this.#dueAt = null
     this.#reportedAt = now
     this.#reported = total
-    return `${count} failed ${count === 1 ? 'task was' : 'tasks were'} deleted early, most recently in the queue "${queue}", because the tree, a server's quota or a disk is filling up. Retry or delete failed tasks sooner, make more space, or set keepFailed.`
+    return `${count} failed ${count === 1 ? 'task was' : 'tasks were'} deleted early, most recently in the queue "${queue}", because space is short in the tree, a server's quota, a disk or the list of dead letters. Retry or delete failed tasks sooner, make more space, or set keepFailed.`
   }
 }

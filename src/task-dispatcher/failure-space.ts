@@ -10,6 +10,7 @@ import {
   readDropped,
 } from '../base/dropped-failures.ts'
 import { hasCode } from '../base/errors.ts'
+import { messageBytesMax } from '../base/sizes.ts'
 import { listHolders } from '../files/holders.ts'
 import { readNode } from '../task-model/nodes.ts'
 import type { DispatcherContext } from '../task-model/queue-context.ts'
@@ -21,6 +22,11 @@ import { COLLECT_MAX, type DispatcherState, RECENT_BYTES } from './state.ts'
  * for the writes that a server's log stores between two snapshots.
  */
 const FULLNESS_MAX = 0.5
+/**
+ * A queue's dead letters are listed in one reply, which must never become too large to send. The
+ * other half is for the failed tasks that cannot be deleted yet.
+ */
+const LIST_BYTES_MAX = messageBytesMax / 2
 /** The interval between two checks, in milliseconds. After a deletion, the next one is immediate. */
 const CHECK_EVERY = 1000
 /** How long the free space of the devices is cached, in milliseconds. */
@@ -90,7 +96,11 @@ export class FailureSpace {
     // Failed tasks may take as much of a disk as is still free. The ensemble continues without a
     // device whose log is full, but a device needs space of its own to add files.
     if (rooms.length > 0 && rooms.every((room) => bytes > room)) return queues
-    return rooms.some((room) => fileBytes > room) ? queues.filter(({ state }) => state.failedSize.fileBytes > 0) : []
+    const hasTooManyFiles = rooms.some((room) => fileBytes > room)
+    return queues.filter(
+      ({ state: { failedSize } }) =>
+        failedSize.listBytes > LIST_BYTES_MAX || (hasTooManyFiles && failedSize.fileBytes > 0),
+    )
   }
 
   async #readRooms(): Promise<readonly number[]> {

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { DROPPED_FAILURES, readDropped } from '../../../src/base/dropped-failures.ts'
 import type { ReplicaId } from '../../../src/base/ids.ts'
+import { LIMITS } from '../../../src/base/limits.ts'
 import { ensureNode } from '../../../src/client/retrying/nodes.ts'
 import { announceHolder } from '../../../src/files/holders.ts'
 import { Dispatcher } from '../../../src/task-dispatcher/dispatcher.ts'
@@ -71,7 +72,7 @@ test('the failures of an outage stay until space is short, and then the latest 1
   await tabs.settle()
   expect([await countFailed(), await countDropped()]).toEqual([1001, 101])
   expect(String(await tabs.errorOf(job.result()))).toContain('the mail server is down')
-}, 60_000)
+})
 
 /** Queues that exist only as their dispatcher's state, and share one FailureSpace. */
 class Queues {
@@ -148,6 +149,16 @@ test.each([
   queues.add('photo', 1010, (n) => 2000 + n, { bytes: 100, fileBytes: 100_000 })
   await queues.check()
   expect(queues.deleted).toEqual(expected)
+})
+
+test('the dead letters of a queue always fit into one reply', async () => {
+  const queues = new Queues({ fullness: () => 0 })
+  queues.add('short', 1100, (n) => 1 + n)
+  const name = 'x'.repeat(200)
+  const state = queues.add(name, 21_000, (n) => 2000 + n)
+  await queues.check()
+  expect(queues.deleted).toEqual(ids(name, 896))
+  expect(state.failedSize.listBytes).toBeLessThanOrEqual(LIMITS.messageBytesMax / 2)
 })
 
 test('a client that dispatches keeps a fixed size for all queues, and tells its own page', async () => {
