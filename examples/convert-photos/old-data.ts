@@ -28,5 +28,5 @@ export function fromOldSelection(old: OldSelection, listed: Listed | undefined):
 }
 
 /** A job must be resumed with the value that it has. Its ids have no prefix. */
-export const orOldShared = (id: string, shared: Settings): Settings =>
-  /^(photos|skipped)-/.test(id) ? shared : { side: shared.side, quality: shared.quality }
+export const orOldShared = async (id: string, shared: Settings, listed: Listed | undefined): Promise<unknown> =>
+  /^(photos|skipped)-/.test(id) ? shared : listed?.job.shared()

@@ -120,6 +120,18 @@ test('the photo converter takes more photos during a job, lets a device leave, a
     expect((await shown(files.get(`${at + 1}.webp`))).equals(await shown(buffer)), name).toBe(true)
 })
 
+test('the photo converter names an edited photo, and adds the new ones', async ({ applications, openPage }) => {
+  const page = await openPage(`${applications}/examples/convert-photos/`)
+  const one = await photo('a.jpg')
+  // Bytes after the end of a JPEG are ignored.
+  const endingWith = (end: string) => ({ ...one, buffer: Buffer.concat([one.buffer, Buffer.from(end)]) })
+  await page.getByLabel('Choose photos').setInputFiles(endingWith('1'))
+  await expect(page.locator('figcaption')).toContainText(['a.jpg'])
+  await page.getByLabel('Choose photos').setInputFiles([endingWith('2'), await photo('b.jpg')])
+  await expect(page.getByText('The photos that start with a.jpg were edited')).toBeVisible()
+  await expect(page.getByRole('status')).toContainText('2 of 2 photos converted')
+})
+
 test('the photo converter pauses across a reload, and continues', async ({ applications, openPage }, info) => {
   const page = await openPage(`${applications}/examples/convert-photos/`)
   const status = page.getByRole('status')
@@ -226,8 +238,6 @@ test('the photo converter shows, retries, extends and clears an album of 0.7', a
   await press(page, 'Retry failures')
   await expect(page.locator('figcaption')).toContainText(['a.jpg', 'b.jpg'])
 
-  const warnings: string[] = []
-  page.on('console', (message) => message.text().includes('another shared value') && warnings.push(message.text()))
   // So many names are stored as a file.
   const others = Array.from({ length: 200 }, (_, n) => ({
     name: `${n}`.padEnd(200, 'x'),
@@ -238,7 +248,7 @@ test('the photo converter shows, retries, extends and clears an album of 0.7', a
   await expect(page.locator('#savings')).toContainText('in 3 photos')
   await expect(page.locator('summary')).toHaveText(/^201 files skipped/)
   expect([...(await downloadWhole(page)).keys()]).toEqual(['a.webp', 'b.webp', 'c.webp'])
-  expect(warnings).toEqual([])
+  await expect(page.getByText('were added with other settings')).toHaveCount(0)
   page.once('dialog', (dialog) => void dialog.accept())
   await press(page, 'Clear')
   await expect(page.getByText('Your converted photos appear here')).toBeVisible()
