@@ -4,6 +4,7 @@ import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import { scopeOf } from '../client/scope.ts'
 import { limitConcurrency, TWO_LARGE_FILES, weightOf } from '../files/limit-concurrency.ts'
+import { release } from '../files/pieces.ts'
 import { readSlice } from '../files/read-slice.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import { isBlob } from '../task-model/values/binary.ts'
@@ -60,7 +61,9 @@ export class FileDigests {
       // A folder may report the size 0, so an empty file is read too.
       for (let from = 0; from === 0 || from < file.size; from += SLICE_BYTES) {
         if (signal?.aborted) throw abortError(signal)
-        digest = bytesDigest(await readSlice(file, from, Math.min(file.size, from + SLICE_BYTES)), digest)
+        const bytes = await readSlice(file, from, Math.min(file.size, from + SLICE_BYTES))
+        digest = bytesDigest(bytes, digest)
+        release(bytes)
       }
       this.#known.set(file, digest)
       return digest

@@ -14,7 +14,8 @@ export const areSameLabels = (a: Labels, b: Labels): boolean => hasLabels(a, b) 
 
 /** The error for a `map` call that differs from its job's. `path` is the argument that differs. */
 export function otherJob(id: string, path: string, difference: string): KeeperError {
-  const remedy = `queue.job(${JSON.stringify(id)}) returns that job, whose items may have run already. Only if this call must run as well, use another id or delete that job first`
+  const job = `queue.job(${JSON.stringify(id)})`
+  const remedy = `${job} returns that job, whose items may have run already. Only if this call must run as well, use another id. To start again, await (await ${job}).delete()`
   return new KeeperError('NodeExists', `the job ${id} ${difference}: ${remedy}`, { path })
 }
 

@@ -95,7 +95,7 @@ test('a call for another group finds the id and the key of a call that waits for
   const calls = [
     add(photo('file')),
     add('held', { id: 'held', dedup }),
-    add('same id', { group: 'h', id: 'held' }),
+    add('held', { group: 'h', id: 'held' }),
     add('same key', { group: 'h', dedup }),
     add('next', { group: 'h', id: 'next', after: ['held'] }),
     add(photo('last'), { group: 'h', after: ['next'] }),

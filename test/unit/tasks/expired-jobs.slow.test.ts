@@ -233,7 +233,7 @@ test('an import that 0.6 has continued is refused once no task remains', async (
   await reopen('0.6', 'continued-import')
   await serve()
   await collect()
-  await expect(map(numbers(60))).rejects.toThrow(/cannot be resumed.*delete that job/)
+  await expect(map(numbers(60))).rejects.toThrow(/cannot be resumed.*To start again, await .*delete\(\)/)
 })
 
 test('spans behave like sets', () => {

@@ -231,22 +231,43 @@ describe('map', () => {
     for (const input of [flaky, file('pay')]) expect(await resultOf(map([input]))).toEqual(['pay'])
   })
 
-  test('resuming reads each file once, and only a few at a time', async () => {
+  test('resuming 3,000 files reads each once, and fewer bytes at a time than adding them', async () => {
+    const sizes = numbers(3000).map((n): number => (n % 500 === 499 ? 5_000_000 : 10))
+    /** Adds the job with new File objects, and resolves with the statistics of their reads. */
+    const readsOfMap = async (): Promise<{ all: number; most: number }> => {
+      const bytes = { all: 0, now: 0, most: 0 }
+      const { arrayBuffer } = Blob.prototype
+      const spy = vi.spyOn(Blob.prototype, 'arrayBuffer').mockImplementation(function (this: Blob) {
+        bytes.all += this.size
+        bytes.now += this.size
+        bytes.most = Math.max(bytes.most, bytes.now)
+        return arrayBuffer.call(this).finally(() => (bytes.now -= this.size))
+      })
+      await tabs.until((await map(sizes.map((size, n) => file(`${n}`.padEnd(size))))).added)
+      spy.mockRestore()
+      return bytes
+    }
+    await tabs.until(here.queue.pause())
+    const adding = await readsOfMap()
+    const resuming = await readsOfMap()
+    expect(resuming.all).toBe(sizes.reduce((sum, size) => sum + size))
+    expect(resuming.most).toBeLessThanOrEqual(Math.min(adding.most, 5 * 1024 * 1024))
+  })
+
+  test('resuming reads only a few files at a time', async () => {
     const files = (): File[] => numbers(40).map((n) => file(`${n}`.padEnd(100_000)))
     await tabs.until(here.queue.pause())
     await tabs.until((await map(files())).added)
     const reads = { all: 0, now: 0, most: 0 }
-    const again = files()
-    for (const one of again) {
-      const read = one.arrayBuffer.bind(one)
-      one.arrayBuffer = async () => {
-        reads.all++
-        reads.most = Math.max(reads.most, ++reads.now)
-        await sleep(10)
-        return read().finally(() => reads.now--)
-      }
-    }
-    await tabs.until((await map(again)).added)
+    const { arrayBuffer } = Blob.prototype
+    const spy = vi.spyOn(Blob.prototype, 'arrayBuffer').mockImplementation(async function (this: Blob) {
+      reads.all++
+      reads.most = Math.max(reads.most, ++reads.now)
+      await sleep(10)
+      return arrayBuffer.call(this).finally(() => reads.now--)
+    })
+    await tabs.until((await map(files())).added)
+    spy.mockRestore()
     expect(reads.all).toBe(40)
     expect(reads.most).toBeLessThanOrEqual(8)
   })

@@ -105,7 +105,8 @@ describe.each(['replace', 'debounce', 'rerun'] as const)('with %s', (mode) => {
     delayCopies(3000)
     const first = save(photo('first'))
     expect(await tabs.codeOf(save('refused', { id: 'known', onDuplicate: 'reject' }))).toBe('NodeExists')
-    expect(await runs(first, save('joined', { id: 'known' }))).toEqual(['known', 'first'])
+    expect(await tabs.codeOf(save('differs', { id: 'known' }))).toBe('NodeExists')
+    expect(await runs(first, save('known', { id: 'known' }))).toEqual(['known', 'first'])
   })
 
   test('calls with other keys, and later calls that only join, cancel nothing', async () => {

@@ -1,8 +1,13 @@
 // A value arrives as it was sent on every path, or the call is refused.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
+import { outlineOf } from '../../../src/task-client/jobs/input-digest.ts'
+import type { StoredJob } from '../../../src/task-client/jobs/job.ts'
+import { rewriteHead } from '../../../src/task-model/job-nodes.ts'
+import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import type { AnyTasks, Handlers } from '../../../src/task-model/task-types.ts'
 import { packResults } from '../../../src/task-model/values/guest-result.ts'
+import { encodeItem } from '../../../src/task-model/values/item.ts'
 import { toValue } from '../../../src/task-model/values/value.ts'
 import { unpackResults } from '../../../src/task-worker/guests/guest-values.ts'
 import { fc } from '../../fixtures/fast-check.ts'
@@ -124,9 +129,16 @@ test('a job whose Dates were stored as text, as 0.9 did, resumes with the same D
   const inputs = [...numbers(40), Number.NaN].map((time) => ({ at: new Date(time) }))
   const stored = JSON.parse(JSON.stringify(inputs))
   const first = await tabs.page()
-  await tabs.until(first.queue.map('echo', stored, { id: 'j', shared: stored[1] }).then((job) => job.added))
+  // A job without an id has the digests of 0.9, apart from that of `shared`.
+  const old = await tabs.until(first.queue.map('echo', stored, { shared: stored[1] }))
+  await tabs.until(old.added)
+  const sharedDigest = outlineOf(encodeItem('shared', stored[1], false))
+  const { key } = old as StoredJob<unknown>
+  await tabs.until(
+    rewriteHead(first.tab.client, new QueuePaths(first.queue.name), key, (head) => ({ ...head, sharedDigest })),
+  )
   await tabs.work('page', handlers)
-  const job = await tabs.until((await tabs.page()).queue.map('echo', inputs, { id: 'j', shared: inputs[1] }))
+  const job = await tabs.until((await tabs.page()).queue.map('echo', inputs, { id: old.id, shared: inputs[1] }))
   await tabs.until(job.added)
   expect(await tabs.until(job.result())).toEqual(stored.map((input: unknown) => [input, stored[1]]))
 })
