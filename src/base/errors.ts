@@ -159,6 +159,11 @@ export type LocalCode =
   | 'TooLarge'
   /** No member in reach accepts another client. Try again, or open the page with a replica. */
   | 'TooManySessions'
+  /**
+   * The awaited task or job waits behind a failed task of an ordered group, whose error is the
+   * `cause`. Retry or delete that task, and wait again: nothing was cancelled.
+   */
+  | 'GroupStopped'
 
 /**
  * The `code` of a {@link KeeperError}: one of ZooKeeper's error codes, or one that only this
