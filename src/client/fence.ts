@@ -19,6 +19,10 @@ export interface FencedSection {
    *   only for nodes that may hold the next holder's data.
    */
   readonly state: 'held' | 'lost' | 'abandoned'
+  /** False if the section cannot refuse a write to these nodes, which then does not belong to it. */
+  concerns(paths: readonly string[]): boolean
+  /** Records that the program reads the node. */
+  noteRead(path: string): void
   /** Delays the release of the hold until the returned function is called. */
   retain(): () => void
   /** Records a write of this page, and whether it carried the hold's guard. */
@@ -40,10 +44,18 @@ const newSections = (): Set<FencedSection> => new Set()
 /** Returns the open sections of the client's keeper, which outlive its sessions. */
 export const sectionsOf = (client: ZnodeClient): Set<FencedSection> => scopeOf(client).keeper.part(newSections)
 
-/** Call this synchronously when a write is called, and dispose of the result when it settles. */
-export function captureFence(client: ZnodeClient, kind: WriteKind): Fence {
-  const sections = sectionsOf(client)
-  return sections.size === 0 ? NO_FENCE : new Fence([...sections], kind, (path) => statOf(client, path))
+/**
+ * Call this synchronously when a write is called, and dispose of the result when it settles. `paths`
+ * are its nodes. A write that reads its node itself names none.
+ */
+export function captureFence(client: ZnodeClient, kind: WriteKind, paths: readonly string[] = []): Fence {
+  const sections = [...sectionsOf(client)].filter((section) => section.concerns(paths))
+  return sections.length === 0 ? NO_FENCE : new Fence(sections, kind, (path) => statOf(client, path))
+}
+
+/** Call this when the program reads a node's data, on which a later write may build. */
+export function noteRead(client: ZnodeClient, path: string): void {
+  for (const section of sectionsOf(client)) section.noteRead(path)
 }
 
 /** Reads in the keeper's current session, which may be a later one than that of `client`. */
@@ -147,13 +159,18 @@ export class Fence implements Disposable {
       if (op.op !== 'setData' && op.op !== 'delete') return op
       if (ops.findIndex((other) => other.op !== 'check' && other.path === op.path) < at) return op
       const stat = await this.#stat(op.path)
-      const overtaken = stat && this.#abandoned.find((section) => !section.owns(op.path, stat.mzxid))
-      if (overtaken) throw overtaken.refusal()
+      if (stat !== null) this.checkChange(op.path, stat.mzxid)
       // If the node is missing, no version matches one that is created meanwhile.
       const version = stat?.version ?? 2 ** 31 - 1
       return isBlind(op) ? { ...op, version, ifVersion: version } : op
     }
     return Promise.all(ops.map(pin))
+  }
+
+  /** Throws if a change of the node at this zxid may be that of a later holder. */
+  checkChange(path: string, zxid: Zxid): void {
+    const overtaken = this.#abandoned.find((section) => !section.owns(path, zxid))
+    if (overtaken !== undefined) throw overtaken.refusal()
   }
 
   /** Records that this page has created a node, for a write that is no transaction. */

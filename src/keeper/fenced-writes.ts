@@ -56,7 +56,7 @@ export class FencedWrites {
   async #create(path: string, data: Data | undefined, given: CreateOptions | undefined): Promise<Created> {
     const bytes = copyArgument(data)
     const options = copyArgument(given)
-    return this.#inOrder('conditional', checkSignal(options?.signal), async (fence) => {
+    return this.#inOrder('conditional', [path], checkSignal(options?.signal), async (fence) => {
       const created = await this.#sessions.calls.create(path, bytes, options)
       if (!options?.ifMissing) fence.created(created.path, created.stat.czxid)
       return created
@@ -92,7 +92,8 @@ export class FencedWrites {
 
   #transact(ops: readonly Op[], signal: AbortSignal | undefined): Promise<readonly OpResult[]> {
     const { calls } = this.#sessions
-    return this.#inOrder(kindOf(ops), signal, async (fence) => {
+    const paths = ops.filter(isBlind).map(({ path }) => path)
+    return this.#inOrder(kindOf(ops), paths, signal, async (fence) => {
       let results: readonly OpResult[] = []
       await fence.commit(ops, async (fenced): Promise<Zxid> => {
         results = await calls.multi(fenced, signal === undefined ? {} : { signal })
@@ -103,8 +104,13 @@ export class FencedWrites {
   }
 
   /** Captures the fence, and starts the write synchronously unless an earlier one has had to wait. */
-  async #inOrder<T>(kind: WriteKind, signal: AbortSignal | undefined, write: (fence: Fence) => Promise<T>): Promise<T> {
-    using fence = captureFence(this.#sessions.client, kind)
+  async #inOrder<T>(
+    kind: WriteKind,
+    paths: readonly string[],
+    signal: AbortSignal | undefined,
+    write: (fence: Fence) => Promise<T>,
+  ): Promise<T> {
+    using fence = captureFence(this.#sessions.client, kind, paths)
     if (this.#delayed === null && !fence.readsFirst) return await write(fence)
     const written = this.#delayed?.then(() => write(fence)) ?? write(fence)
     const settled = (): void => {

@@ -11,8 +11,8 @@ import { useFollowed, useOwnSources } from './use-source.ts'
 export interface Locked extends Standing {
   /**
    * The handle of the acquired lock, or null while this component does not have the lock. The lock
-   * protects the page's writes as `keeper.locks.acquire` does. A lost one counts as released when
-   * the component has the lock again, or unmounts.
+   * protects the page's writes as `keeper.locks.acquire` does. After a loss, the hook waits 5 s
+   * before it requests the lock again, so that the writes of running handlers are refused.
    */
   readonly hold: Hold | null
 }
@@ -44,6 +44,7 @@ export function useLock(name: string | null, options: Omit<AcquireOptions, 'sign
     signal.addEventListener('abort', () => leave(latest), { once: true })
     while (!signal.aborted) {
       const renewed: Hold | null = latest && (await keeper.locks.renew(latest, options.lossPolicy, signal))
+      if (latest !== null && renewed === null) await keeper.locks.windDown(latest, signal)
       // `acrossSessions` retries after a lost connection or session.
       const hold: Hold = renewed ?? (await acrossSessions(keeper, signal, acquire))
       leave(latest)
@@ -60,7 +61,7 @@ export function useLock(name: string | null, options: Omit<AcquireOptions, 'sign
 export interface Leading extends Standing {
   /**
    * The current term, or null while this component is not the leader. The term protects the page's
-   * writes as `Election.lead` does, until the page has learned that it is over.
+   * writes as `Election.lead` does, until 5 s after the page has learned of its loss.
    */
   readonly leadership: Leadership | null
 }
@@ -98,7 +99,9 @@ export function useLeadership(name: string | null, options: LeadershipOptions = 
       await untilAborted(leadership.signal)
       show({ leadership: null, isPending: true })
       // The term protects the page's writes until this returns, so first learn what has happened.
-      if (leadership.signal.reason.loss !== 'released') await untilKnown(keeper, leadership.token.path, signal)
+      if (leadership.signal.reason.loss === 'released') return
+      await untilKnown(keeper, leadership.token.path, signal)
+      await keeper.locks.windDown(leadership, signal)
     }
     const candidate = keeper.election(election, id === undefined ? {} : { id })
     await acrossSessions(keeper, signal, () => candidate.lead(term, { ...others, rejoin: true, signal }))

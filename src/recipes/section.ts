@@ -10,7 +10,9 @@ import { type FencedSection, sectionsOf } from '../client/fence.ts'
 import type { RecipeContext } from '../client/retrying/context.ts'
 import { settleOutcome } from '../client/retrying/retry.ts'
 import { scopeOf } from '../client/scope.ts'
+import { sleep } from './deadline.ts'
 import { type Hold, LockLostError, type OpenedHold } from './hold.ts'
+import { StaleReads } from './stale-reads.ts'
 
 /**
  * How long a section refuses all blind writes after the page has learned of its loss, in
@@ -18,8 +20,8 @@ import { type Hold, LockLostError, type OpenedHold } from './hold.ts'
  * the next holder may have read a node that it has not written yet.
  */
 const STRICT_MS = 5000
-/** The most nodes that a section remembers as written by this page. */
-const WRITTEN_MAX = 10_000
+/** The most nodes that a section remembers as written by this page, and as read. */
+const NODES_MAX = 10_000
 
 export class Section implements FencedSection {
   /** The hold for the program. Its `release` ends the section. */
@@ -35,6 +37,8 @@ export class Section implements FencedSection {
   #heldAt: Zxid
   /** The zxids of this page's writes after `#heldAt`, by path. */
   readonly #written = new Map<string, Zxid>()
+  /** The nodes that the program has read under the hold, and not since its loss. Oldest first. */
+  #read = new Set<string>()
   /** When the page learned that the hold's node is gone. */
   #lostAt: number | null = null
   #released: Promise<void> | null = null
@@ -77,6 +81,16 @@ export class Section implements FencedSection {
     return this.#clock.now() - this.#lostAt < STRICT_MS ? 'lost' : 'abandoned'
   }
 
+  concerns(): boolean {
+    return true
+  }
+
+  noteRead(path: string): void {
+    this.#read.delete(path)
+    if (this.#lostAt === null) this.#read.add(path)
+    if (this.#read.size > NODES_MAX) this.#read.delete(this.#read.values().next().value as string)
+  }
+
   retain(): () => void {
     let settle = (): void => undefined
     const write = new Promise<void>((resolve) => {
@@ -93,7 +107,7 @@ export class Section implements FencedSection {
     if (proof === 'guarded' && zxid > this.#heldAt) this.#heldAt = zxid
     if (proof === 'unguarded') for (const path of paths) this.#written.set(path, zxid)
     for (const [path, at] of this.#written) {
-      if (at > this.#heldAt && this.#written.size <= WRITTEN_MAX) break
+      if (at > this.#heldAt && this.#written.size <= NODES_MAX) break
       this.#written.delete(path)
     }
   }
@@ -138,11 +152,25 @@ export class Section implements FencedSection {
     sectionsOf(this.#client).delete(this)
     this.#released = Promise.resolve()
     next.#heldAt = this.#heldAt
+    next.#read = this.#read
     for (const [path, zxid] of this.#written) next.#written.set(path, zxid)
     for (const write of this.#writes) {
       next.#writes.add(write)
       void write.then(() => next.#writes.delete(write))
     }
+  }
+
+  /**
+   * Prepares the end of a section whose work may still be running, because it has no callback.
+   * Resolves when a loss is `STRICT_MS` old, or the signal aborts. Until it aborts, writes that
+   * build on the section's reads stay fenced.
+   */
+  async windDown(signal: AbortSignal): Promise<void> {
+    const { loss } = this.hold.signal.reason as LockLostError
+    new StaleReads(this, this.#read, { what: this.#what, loss }).protect(sectionsOf(this.#client), signal)
+    const left = this.#lostAt === null ? 0 : this.#lostAt + STRICT_MS - this.#clock.now()
+    // The sleep only rejects when the signal aborts.
+    if (left > 0) await sleep(this.#clock, left, signal).catch(swallow())
   }
 
   /**
@@ -168,8 +196,8 @@ export class Section implements FencedSection {
 }
 
 /** Returns the section of a hold that protects the page's writes, unless it has been released. */
-export const sectionOf = (client: ZnodeClient, hold: Hold): Section | undefined =>
-  [...sectionsOf(client)].find((section): section is Section => section instanceof Section && section.hold === hold)
+export const sectionOf = (client: ZnodeClient, { token }: Pick<Hold, 'token'>): Section | undefined =>
+  [...sectionsOf(client)].find((one): one is Section => one instanceof Section && one.hold.token === token)
 
 /** Ends the sections of a lock that this page has stolen from itself, or it could not write. */
 export function endSections(client: ZnodeClient, queue: string): void {

@@ -23,7 +23,7 @@ test("a handler that began under `useLock` does not overwrite the next holder's 
   expect(await stage.until(codeOf(a.setData('/doc', 'stale')))).toBe('LockLost')
 
   await stage.until(hold.release())
-  await stage.pass(1000)
+  await stage.pass(5000)
   expect(page.now?.signal.aborted).toBe(false)
   expect(await stage.until(codeOf(a.setData('/doc', 'mine')))).toBe('resolved')
 })

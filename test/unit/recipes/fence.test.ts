@@ -208,6 +208,31 @@ describe('a store', () => {
     expect(await read('/data')).toBe('b')
   })
 
+  test.each([null, 0, 6000])("does not undo the next holder's deletion, %s ms after a loss", async (ms) => {
+    const store = await storeAt('/data')
+    await enter(request)
+    if (ms === null) page.deafen(2000)
+    const next = other.locks.request('x', { steal: true }, () => other.delete('/data'))
+    await tabs.until(next).then(() => tabs.pass(ms ?? 0))
+    expect(await outcome(store.set('stale'))).toBe('LockLost')
+    expect(await outcome(other.getData('/data'))).toBe('NoNode')
+  })
+
+  test('creates neither its node nor the parents under a lock that has been stolen unnoticed', async () => {
+    const store = await storeAt('/list/new')
+    await enter(request)
+    page.deafen(2000)
+    await tabs.until(other.locks.request('x', { steal: true }, ignore))
+    expect(await outcome(store.set('stale'))).toBe('LockLost')
+    expect(await outcome(other.getData('/list'))).toBe('NoNode')
+  })
+
+  test.each(['/new', '/lists/today/new'])('creates %s under a lock, and changes it', async (path) => {
+    const store = await storeAt(path)
+    await tabs.until(request(keeper, () => store.set('a').then(() => store.update((text) => `${text}b`))))
+    expect(await read(path)).toBe('ab')
+  })
+
   test("that creates its node as the lock is stolen does not expose the next holder's data", async () => {
     const store = await storeAt('/new')
     await enter(request)
