@@ -10,7 +10,7 @@ const MARK = '#'
 export function toCellText(value: unknown): string {
   let isJson = true
   const text = writeJson(value, 'value', (part, key, holder) => {
-    if (!needsTag(part, holder)) return checkJsonPart('value', key, part)
+    if (!needsTag(part, holder)) return checkJsonPart('value', key, part, holder)
     isJson = false
     return null
   })

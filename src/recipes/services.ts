@@ -16,7 +16,7 @@ import { nonce, type RecipeContext, randomFraction } from '../client/retrying/co
 import { checkWait, checkWhole, SIGNAL } from './arguments.ts'
 import { type Calls, functionsOf, splitNames, withNames } from './calls.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
-import { fromJson, toJson } from './json.ts'
+import { checkPlainPart, fromJson, writeJson } from './json.ts'
 import { Group, type Member } from './membership.ts'
 import { toNodeName } from './node-name.ts'
 import { keepPresent, type Presence } from './presence.ts'
@@ -129,7 +129,10 @@ export class Services extends Opaque {
     const { signal, id: given } = checkWait(options, OFFER_OPTIONS)
     const id = given ?? nonce(this.#context.random)
     const path = `${SERVICES_ROOT}/${toNodeName('service', service)}/${toNodeName('id', id)}`
-    const json = toJson(payload, 'payload')
+    // JSON leaves out the functions, and `functionsOf` offers them or warns.
+    const json = writeJson(payload, 'payload', (part, key, holder) =>
+      typeof part === 'function' ? part : checkPlainPart('payload', key, part, holder),
+    )
     const functions = functionsOf(payload)
     const data = withNames(json, functions)
     // Register the functions with the RPC layer before the node announces them. `end` withdraws

@@ -59,6 +59,24 @@ test('an undefined array item is refused, because it would arrive as null', () =
     expect(() => toJson({ list })).toThrow('value cannot be written as JSON: item 1 of an array is undefined; use null')
 })
 
+test.each([toJson, toCellText])('functions and symbols are refused, because they would be dropped', (write) => {
+  const refusal = (text: string): unknown =>
+    expect.objectContaining({ code: 'BadArguments', message: expect.stringContaining(`${text}; leave it out`) })
+  expect(() => write({ at: 1, user: { save: () => 1 } })).toThrow(refusal('save is a function'))
+  expect(() => write([1, () => 1])).toThrow(refusal('1 is a function'))
+  expect(() => write({ kind: Symbol('a') })).toThrow(refusal('kind is a symbol'))
+  expect(write({ toJSON: () => 1 })).toBe('1')
+})
+
+test.each([toJson, toCellText])('an instance is copied without its methods, unless it has nothing else', (write) => {
+  class Clicks {
+    #count = 0
+    readonly add = (): number => ++this.#count
+  }
+  expect(() => write(new Clicks())).toThrow('add is a function')
+  expect(write(Object.assign(new Clicks(), { name: 'ok' }))).toBe('{"name":"ok"}')
+})
+
 test('a boxed primitive is treated like the primitive', () => {
   const at = new Date(5)
   const boxed = { at, color: Object('#fff'), ratio: Object(Number.NaN), isOn: Object(false) }
