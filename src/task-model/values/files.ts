@@ -7,6 +7,7 @@
 
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
+import { scopeOf } from '../../client/scope.ts'
 import type { FileKeeper, FileProgress, KeepOptions, OpenOptions } from '../../files/api.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { isBlob } from './binary.ts'
@@ -80,8 +81,8 @@ function refuseToStore({ place, as, content }: UnstoredFile): never {
 /** Returns the metadata of the files in a value. */
 export const partsOf = (value: Value): readonly FilePart[] => splitFiles(value).parts.map(readPart)
 
-/** The packs of inputs that a page has read last, by file id. The parts of a batch all need one. */
-const recentPacks = new WeakMap<FileKeeper, Map<string, Pack>>()
+/** The packs of inputs that a keeper has read last, by file id. The parts of a batch all need one. */
+const recentPacks = (): Map<string, Pack> => new Map()
 const PACKS_KEPT = 3
 
 interface FetchOptions extends TransferOptions, Pick<OpenOptions, 'isShared'> {
@@ -98,8 +99,7 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
   const { signal, onProgress, onWaiting, isShared } = options
   const parts = partsOf(value)
   const keeper = context.files ?? refuseToFetch()
-  const packs = recentPacks.get(keeper) ?? new Map<string, Pack>()
-  recentPacks.set(keeper, packs)
+  const packs = scopeOf(context.client).keeper.part(recentPacks)
   const missing = new Set<FilePart>()
   const progressOf = totalProgress(
     parts.map(({ size }) => size),

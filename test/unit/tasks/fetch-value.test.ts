@@ -8,6 +8,6 @@ it('reads a file again if the browser has lost pieces of it on the way to the pa
   const ref = { id: 'a', digest: 'd', size: file.size, type: '', name: file.name }
   const value = toOutgoing('result', file, { bytes: 10_000, spills: true }).value([ref])
   const open = vi.fn().mockResolvedValueOnce(file.slice(3)).mockResolvedValue(file)
-  const fetched = (await fetchValue({ files: { open } } as unknown as QueueContext, value)) as File
+  const fetched = (await fetchValue({ client: {}, files: { open } } as unknown as QueueContext, value)) as File
   expect(await fetched.text()).toBe('whole')
 })
