@@ -11,12 +11,17 @@ import { type Turn, untilTurn, type WriteOrder } from '../write-order.ts'
 export class JobPlace {
   readonly #turns: WriteOrder
   readonly #group: string
+  readonly #onGiveUp: () => void
   /** What a place is taken for. After `close`, none is taken. */
   #scope: 'job' | 'item' | 'closed'
   #place: { readonly turn: Turn; readonly reached: Promise<void> } | null = null
 
-  /** `size` is null for an iterator. The caller must call `close` in the end. */
-  constructor(turns: WriteOrder, group: string, size: number | null) {
+  /**
+   * `size` is null for an iterator. `onGiveUp` is called whenever later calls may pass. The caller
+   * must call `close` in the end.
+   */
+  constructor(turns: WriteOrder, group: string, size: number | null, onGiveUp: () => void) {
+    this.#onGiveUp = onGiveUp
     this.#turns = turns
     this.#group = group
     this.#scope = size === null ? 'item' : 'job'
@@ -50,6 +55,7 @@ export class JobPlace {
     if (this.#scope === 'job') this.#scope = 'item'
     this.#place?.turn.end()
     this.#place = null
+    this.#onGiveUp()
   }
 
   /** Ends all ordering, because the group is not ordered, or the call has stopped adding. */

@@ -26,6 +26,12 @@ afterEach(() => tabs.close())
 
 const stateOf = (id: string): Promise<unknown> => tabs.until(codeOf(queue.handle('work', id).state()))
 
+async function storedIds(): Promise<string[]> {
+  const ids: string[] = []
+  for await (const { id } of queue.tasks()) ids.push(id)
+  return ids
+}
+
 test('what is added after `queue.delete` goes into a new queue, without the old limits', async () => {
   await tabs.until(queue.configure({ maxPending: 1 }))
   await tabs.until(queue.add('work', 0, { id: 'old' }))
@@ -48,6 +54,43 @@ test('`queue.delete` removes the tasks of earlier calls, also from a new queue',
   )
   expect([first, second]).toEqual([true, true])
   expect([await stateOf('a'), await stateOf('b'), await stateOf('c')]).toEqual(['NoNode', 'NoNode', 'resolved'])
+})
+
+test.each<[string, () => Promise<unknown>]>([
+  ['map', () => queue.map('work', [1, 2], { id: 'old' })],
+  ['map without an id', () => queue.map('work', [1, 2])],
+  ['schedule', () => queue.schedule('hourly', { every: 3_600_000 }, { name: 'work', input: 1 })],
+  ['ordered adds', () => Promise.all([1, 2].map((n) => queue.add('work', n, { group: 'g', dedup: { key: `${n}` } })))],
+  [
+    'addAll with dependencies',
+    () =>
+      queue.addAll([
+        { name: 'work', input: 1, options: { id: 'first' } },
+        { name: 'work', input: 2, options: { id: 'second', after: ['first'] } },
+      ]),
+  ],
+])('`queue.delete` comes between an earlier %s and a later add', async (_, call) => {
+  await tabs.until(queue.configure({ groups: { g: { ordered: true } } }))
+  const calls = [call(), queue.delete(), queue.add('work', 3, { id: 'new' })]
+  await tabs.until(Promise.all(calls))
+  await tabs.pass(1000)
+  expect(await tabs.until(storedIds())).toEqual(['new'])
+  expect(await tabs.until(Promise.all([queue.jobs(), queue.schedules()]))).toEqual([[], []])
+})
+
+test('`queue.delete` does not wait for a `map` that waits for space', async () => {
+  await tabs.until(queue.configure({ maxPending: 1 }))
+  await tabs.until(queue.add('work', 0, { id: 'old' }))
+  await tabs.until(Promise.all([queue.map('work', [1]), queue.delete()]))
+  expect(await stateOf('old')).toBe('NoNode')
+})
+
+test('`job.delete` after `map` with its id leaves no job', async () => {
+  const old = await tabs.until(queue.map('work', [1, 2], { id: 'one' }))
+  await tabs.until(old.added)
+  await tabs.until(Promise.all([queue.map('work', [1, 2], { id: 'one' }), old.delete()]))
+  await tabs.pass(1000)
+  expect(await tabs.until(queue.jobs())).toEqual([])
 })
 
 test('a refused `queue.delete` fails no later call', async () => {
