@@ -4,6 +4,7 @@ import { benchAgainst } from './against.ts'
 import { benchChannels } from './channels.ts'
 import { type Contender, contest } from './contest.ts'
 import { openTabs } from './ensemble.ts'
+import { benchErrors } from './errors.ts'
 import { benchFiles } from './files.ts'
 import { benchGatewayPages } from './gateway-pages.ts'
 import { benchLarge } from './large.ts'
@@ -79,6 +80,7 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   node: benchNode,
   photos: benchPhotos,
   map: benchMap,
+  errors: benchErrors,
   open: benchOpen,
   files: benchFiles,
   profile: benchProfile,

@@ -13,7 +13,7 @@ export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top),
 /** The reference, by subject. */
 export const REFERENCE: Readonly<Record<string, readonly string[]>> = {
   General: reference('concepts', 'limits', 'errors', 'cli'),
-  Work: reference('jobs', 'tasks', 'retries', 'files', 'schedules', 'engines', 'outbox', 'guests'),
+  Work: reference('jobs', 'tasks', 'retries', 'full-disk-retries', 'files', 'schedules', 'engines', 'outbox', 'guests'),
   Coordination: reference('recipes', 'channels', 'web-locks', 'tabs'),
   Devices: reference('devices', 'offline', 'node-devices', 'thin-clients', 'gateways'),
   'In your application': reference('frameworks', 'react', 'testing', 'inspector'),

@@ -32,7 +32,7 @@ function storedId(id: string, lengthMax: number): string {
  * Returns the 128-bit FNV-1a hash of the text's UTF-8 bytes, in hex. The page's other hashes have 32
  * bits, and WebCrypto is asynchronous, whereas `queue.handle` is not.
  */
-function fnv1a128(text: string): string {
+export function fnv1a128(text: string): string {
   let hash = 0x6c62272e07bb014262b821756295c58dn
   for (const byte of utf8(text)) hash = BigInt.asUintN(128, (hash ^ BigInt(byte)) * 0x1000000000000000000013bn)
   return hash.toString(16).padStart(32, '0')

@@ -109,9 +109,9 @@ export interface AddOptions {
   readonly retry?: number | RetryOptions
   /**
    * How many workers may be lost while they run the task. If one more is lost, the task fails. A
-   * lost worker does not count towards `retry`. With 0, the task also gets no extra run in a new
-   * Web Worker or child process after its handler has failed in one that may be broken. `Infinity`
-   * sets no limit.
+   * lost worker does not count towards `retry`. With 0, a trap of WebAssembly also fails the
+   * attempt in a Web Worker or child process that has run other tasks, where it otherwise requeues
+   * the task. `Infinity` sets no limit.
    *
    * @defaultValue 3
    */
@@ -502,8 +502,8 @@ export interface SetupOptions {
 export interface TaskContext<Shared = SharedOf<TaskType>> {
   /**
    * The task's stored id: see {@link AddOptions.id}. It is the same for all attempts, so other
-   * systems can use it as an idempotency key. The exception is a handler in a guest (a page that was
-   * invited only to run tasks), which gets a different id for each run.
+   * systems can use it as an idempotency key. A handler in a guest (a page that was invited only to
+   * run tasks) gets a hash of it instead, which is the same in every run at every guest.
    */
   readonly id: string
   /** The number of this attempt, from 0. */

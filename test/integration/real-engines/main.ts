@@ -1,5 +1,5 @@
 // Runs jobs with the default options on two real engines in Web Workers: transformers.js, which
-// stays broken after one bad input, and ffmpeg.wasm, which wears out. `npm run test:real-engines`
+// stays broken after a bad input, and ffmpeg.wasm, which wears out. `npm run test:real-engines`
 // installs them in a temporary folder. The first brings ONNX Runtime, which guide.ts uses.
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -82,19 +82,20 @@ async function runJob(page: Page, name: string, inputs: readonly unknown[]) {
 }
 
 async function check(page: Page): Promise<void> {
-  const bad = 10
-  const texts = Array.from({ length: 200 }, (_, n) => (n === bad ? [1, 2, 3] : [n, 1, 2, 3]))
+  // Each bad input breaks its engine, and a good one follows it, or another bad one.
+  const bad = [10, 12, 60, 61, 150]
+  const texts = Array.from({ length: 200 }, (_, n) => (bad.includes(n) ? [1, 2, 3] : [n, 1, 2, 3]))
   const embedded = await runJob(page, 'embed', texts)
-  const sums = texts.map((_, n) => (n === bad ? null : n + 6))
+  const sums = texts.map((_, n) => (bad.includes(n) ? null : n + 6))
   assert.deepEqual(embedded.results, sums)
-  assert.deepEqual(embedded.failed, [bad])
+  assert.deepEqual(embedded.failed, bad)
+  assert.equal(embedded.started, 1 + bad.length, 'each bad input costs one Web Worker')
 
   const widths = Array.from({ length: 300 }, (_, n) => 2 + 2 * n)
   const rendered = await runJob(page, 'render', widths)
   assert.deepEqual(rendered.results, widths)
-
   // With one Web Worker the engine has not broken, and the test has shown nothing.
-  for (const { started } of [embedded, rendered]) assert.ok(started > 1 && started <= 7, `${started} Web Workers`)
+  assert.ok(rendered.started > 1 && rendered.started <= 7, `${rendered.started} Web Workers`)
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-real-engines-'))

@@ -12,38 +12,33 @@ const setup = (name: string, why: string, ...edits: Mutant['edits']): Mutant =>
 export const BLAME_MUTANTS: readonly Mutant[] = [
   runner(
     'broken-runner-stays',
-    'a runner is used again after two different tasks have failed in it',
-    edit('runner-health', 'row !== undefined && row.id !== id', 'false'),
+    'a runner is used again after its handler has thrown',
+    edit('runner-health', 'run.wasOffline && !isBroken', '!isBroken'),
   ),
   runner(
     'wear-fails-task',
     'a trap in a used runner is charged to its task',
-    edit('runner-health', 'run.isUsed && isTrap(failure)', 'false'),
+    edit('runner-health', 'if (run.mayBeWorn &&', 'if (false &&'),
   ),
   runner(
-    'bad-row-runs-twice',
-    'every second input of a row of bad ones gets an extra run',
-    edit('runner-health', '|| evidence.isDistrusted', ''),
+    'error-runs-twice',
+    'an ordinary error in a used runner requeues its task',
+    edit('runner-health', '(run.isTrap || reportsTrap(failure))', 'true'),
   ),
   runner(
-    'extra-run-in-used-runner',
-    'an extra run takes any idle runner',
+    'requeued-in-used-runner',
+    'after a trap, a task takes any idle runner',
     edit('worker-pool', 'record.needsNewRunner === true', 'false'),
   ),
   runner(
     'every-error-replaces-runner',
-    'harmless errors reload the model',
-    edit('runner-health', 'known !== undefined && known.left > 0', 'false'),
+    'the special errors reload the model',
+    edit('runner-health', 'run.isFinal || isDeliberate(failure) || ', ''),
   ),
   runner(
-    'harmless-for-ever',
-    'an error is harmless again although no new runner has thrown it',
-    edit('runner-health', ' && !run.isUsed) {', ') {'),
-  ),
-  runner(
-    'long-interval-hides-broken-runner',
-    'failures in a row use up the interval of a harmless error no faster than others',
-    edit('runner-health', '2 ** (length - 1)', '1'),
+    'offline-replaces-runner',
+    'an error without a network reloads the model',
+    edit('attempt', '() => blame.wasOffline', '() => false'),
   ),
   tested(
     'failures-use-reserve',

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { processes } from '../../../src/node/index.ts'
 import { device, WITH_TSX } from './node-devices.ts'
 
-test('a child is replaced after an uncaught error or two failures, and only the bad task fails', async () => {
+test('a child is replaced after an uncaught error or a failure, and only the bad task fails', async () => {
   const queue = (await device()).queue('q')
   const module = new URL('./engine/process-handlers.ts', import.meta.url)
   await queue.worker(processes(module, { execArgv: WITH_TSX }))

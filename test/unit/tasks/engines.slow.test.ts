@@ -39,23 +39,13 @@ const isGuest = ({ place }: { readonly place: Place }): boolean => place.endsWit
 
 interface BadRun {
   readonly input: number
-  readonly isAtGuest: boolean
-  /** Why the runner may be at fault. `row` means that another input has failed since a success. */
-  readonly suspicion: 'trap' | 'row' | null
-}
-
-/** Returns how many of these runs of one input may cause an extra run, according to retries.md. */
-function extraRunsAfter(runs: readonly BadRun[], retry: number): number {
-  // A failure in a row uses a retry if one is left, except at a guest.
-  const withRetry = runs.filter(({ isAtGuest }) => !isAtGuest).slice(0, retry)
-  return runs.filter((run) => run.suspicion === 'trap' || (run.suspicion === 'row' && !withRetry.includes(run))).length
+  /** True if the runner was worn out, so that the run has trapped. */
+  readonly isWorn: boolean
 }
 
 /** What the handlers of all devices have counted. */
 interface Seen {
   harmlessRuns: number
-  /** The harmless errors that a worker could not know to be harmless, or that ended a long row. */
-  risky: number
   loads: number
   failedLoads: number
   goodRuns: number
@@ -80,26 +70,22 @@ function checkCosts(plan: Plan, { seen, bad, harmless, badRuns, seconds }: Playe
   }
   const all = plan.unable === null ? plan.able : [...plan.able, plan.unable]
   const slots = all.reduce((sum, one) => sum + one.slots, 0) * (plan.absence === 'leave' ? 2 : 1)
-  // A bad input is one incident for each attempt that it may fail, and for each guest.
+  // An input that throws runs once for each attempt that it may fail, and for each guest.
   const attempts = 1 + plan.retry + all.filter(isGuest).length
-  const incidents = bad.size * attempts + seen.traps + seen.risky
-  // Each slot may also test a harmless error in a new runner, at growing intervals.
-  const generous = 3 * incidents + 2 * slots * Math.log2(1 + seen.harmlessRuns / slots)
-
-  for (const n of bad) {
-    const runs = badRuns.filter(({ input }) => input === n)
-    const estimate = attempts + extraRunsAfter(runs, plan.retry)
-    check(`the runs of the bad input ${n}`, runs.length, { estimate, bound: 5 * attempts })
-  }
-  const extraRuns = seen.goodRuns - (plan.size - bad.size - harmless.size)
-  check('the extra runs of good inputs', extraRuns, { estimate: incidents, bound: generous })
-  const extraHarmless = seen.harmlessRuns - harmless.size * attempts
-  check('the extra runs of harmless inputs', extraHarmless, { estimate: incidents, bound: generous })
+  const thrown = badRuns.filter(({ isWorn }) => !isWorn)
+  for (const n of bad)
+    expect(thrown.filter(({ input }) => input === n).length, `the runs of the bad input ${n}`).toBeLessThanOrEqual(
+      attempts,
+    )
+  expect(seen.harmlessRuns, 'the runs of harmless inputs').toBeLessThanOrEqual(harmless.size * attempts)
+  const repeats = seen.goodRuns - (plan.size - bad.size - harmless.size)
+  check('the repeated runs of good inputs', repeats, { estimate: seen.traps, bound: 3 * seen.traps })
   // A paused worker ends its idle Web Workers after a minute, except for one.
   const paused = plan.absence === 'pause' ? plan.able.filter(({ place }) => place === 'Web Worker') : []
   const ended = paused.reduce((sum, one) => sum + one.slots - 1, 0)
-  // An incident replaces a runner, and the extra run may need another one.
-  check('the loads', seen.loads, { estimate: slots + ended + 2 * incidents, bound: 2 * slots + generous })
+  // An error replaces its runner. So does a trap, whose task may then displace another one.
+  const replaced = thrown.length + seen.harmlessRuns + 2 * seen.traps
+  check('the loads', seen.loads, { estimate: slots + ended + replaced, bound: 3 * slots + replaced + seen.traps })
   const failedLoads = slots * (2 + seconds / 10)
   check('the failed loads', seen.failedLoads, { estimate: failedLoads, bound: 2 * failedLoads })
 }
@@ -112,19 +98,12 @@ async function runJob(plan: Plan): Promise<Seen> {
   const { tab, queue } = await tabs.page()
   const bad = new Set(plan.bad.flatMap(({ at, count }) => numbers(count).map((n) => at + n)))
   const harmless = new Set(numbers(plan.size).filter((n) => plan.hasHarmless && !bad.has(n) && (n === 1 || n % 5 > 2)))
-  const seen: Seen = { harmlessRuns: 0, risky: 0, loads: 0, failedLoads: 0, goodRuns: 0, traps: 0 }
+  const seen: Seen = { harmlessRuns: 0, loads: 0, failedLoads: 0, goodRuns: 0, traps: 0 }
   const badRuns: BadRun[] = []
   let outageEnds = Number.POSITIVE_INFINITY
   let absentSince: number | undefined
   let members: typeof tabs.workers = []
-  /**
-   * The devices at which a success has directly followed the harmless error. A context's `worker`
-   * cannot be the key, because it is the same for all guests.
-   */
-  const informed = new Set<symbol>()
-  const engine = (device: symbol, place: Place, canLoad: boolean) => () => {
-    /** The inputs of this engine since its last success. */
-    let row: number[] = []
+  const engine = (place: Place, canLoad: boolean) => () => {
     // Only a runner can be replaced, so an engine in a page never breaks.
     const isInRunner = place.startsWith('Web Worker')
     let calls = 0
@@ -145,14 +124,10 @@ async function runJob(plan: Plan): Promise<Seen> {
       if (plan.duration > 0) await sleep(tab.clock, plan.duration)
       if (harmless.has(n)) {
         seen.harmlessRuns++
-        if (row.push(n) >= 8 || !informed.has(device)) seen.risky++
         throw new Error('no face found')
       }
-      const before = row.at(-1)
-      row.push(n)
       const isWorn = isInRunner && ++calls > plan.lastsFor
-      const ifSound = isInRunner && row.some((other) => other !== n) ? 'row' : null
-      if (bad.has(n)) badRuns.push({ input: n, isAtGuest: isGuest({ place }), suspicion: isWorn ? 'trap' : ifSound })
+      if (bad.has(n)) badRuns.push({ input: n, isWorn })
       else seen.goodRuns++
       if (isWorn) {
         seen.traps++
@@ -160,8 +135,6 @@ async function runJob(plan: Plan): Promise<Seen> {
       }
       isBroken ||= bad.has(n) && isInRunner && plan.isPoisoned
       if (isBroken || bad.has(n)) throw new Error('invalid dimensions')
-      if (before !== undefined && harmless.has(before)) informed.add(device)
-      row = []
       if (plan.absence !== 'none' && absentSince === undefined) {
         absentSince = tabs.server.now
         for (const member of members) void (plan.absence === 'pause' ? member.pause() : member.close())
@@ -171,7 +144,7 @@ async function runJob(plan: Plan): Promise<Seen> {
     return { work }
   }
   const start = ({ place, slots }: Plan['able'][number], canLoad: boolean): Promise<void> =>
-    tabs.work(place, engine(Symbol(place), place, canLoad), {
+    tabs.work(place, engine(place, canLoad), {
       slots,
       browser: canLoad ? tabs.browser : new Browser(tabs, 'b2'),
     })
@@ -261,8 +234,7 @@ test('a pause costs only the loads of the Web Workers that have ended', async ()
   expect(loads).toBeLessThanOrEqual(3)
 })
 
-// The first guest gets only inputs that the second has refused, so no success follows its errors.
-test('an error that is harmless at one guest may still cost runners at another', () =>
+test('an input that throws runs once at each guest', () =>
   runJob({
     ...SOUND,
     size: 69,
@@ -275,8 +247,7 @@ test('an error that is harmless at one guest may still cost runners at another',
     duration: 100,
   }))
 
-// The guest returns both inputs, one after an extra run. At the member, their retries swap runners.
-test('a bad input may get an extra run at a guest and another at a member', () =>
+test('a bad input runs once at a guest, and uses its retries at a member', () =>
   runJob({
     ...SOUND,
     size: 69,
@@ -291,8 +262,7 @@ test('a bad input may get an extra run at a guest and another at a member', () =
     duration: 100,
   }))
 
-// The extra run of input 35 goes to the guest, whose failure cannot end the member's attempt.
-test('a bad input may get a second extra run from a member if a guest has failed the first', () =>
+test('bad inputs meet worn engines at a guest and at a member', () =>
   runJob({
     ...SOUND,
     size: 67,

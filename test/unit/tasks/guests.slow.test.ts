@@ -262,7 +262,7 @@ test.each([
   const executor = new PageExecutor({ work }, clock)
   const { ended } = new GuestRunner(near, { clock, executor, slots: 1, nextTurn: queueMicrotask, welcomed })
   member.send({ kind, version, reason: 'another version', slots: 1, bytesMax: 1000 } as ToGuest)
-  member.send({ kind: 'run', tag: 1, name: 'work', attempt: 0, round: 0 }, packInput([1]))
+  member.send({ kind: 'run', tag: 1, name: 'work', id: 'a', attempt: 0, round: 0 }, packInput([1]))
   const message = expect.stringContaining(`Reload or update ${older}:`)
   expect((await tabs.until(ended)).error).toMatchObject({ code, message })
   await tabs.pass(100)

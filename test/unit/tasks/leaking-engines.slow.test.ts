@@ -1,4 +1,4 @@
-// What the rules for harmless errors cost with an engine that leaks, and with a sound one.
+// What replacing a runner after each error costs with an engine that leaks, and with a sound one.
 import { expect, test } from 'vitest'
 import { Tabs } from '../recipes/tabs.ts'
 import { ExecutorTabs, numbers } from './executor-tabs.ts'
@@ -48,23 +48,21 @@ async function upscale(photos: readonly Photo[], { workers = 1, retry = 0 }: Set
   return { ...seen, goodFailed: failures.filter(({ index }) => photos[index] !== 'bad').length }
 }
 
+// An engine fails one photo at most, after 30 calls.
 test.each<[string, Setting, number, number]>([
-  ['one worker', {}, 0, 42],
-  ['two workers', { workers: 2 }, 0, 32],
-  ['retries', { retry: 3 }, 0, 4],
-  ['bad photos that cause the same error', {}, 0.05, 34],
+  ['one worker', {}, 0, 9],
+  ['two workers', { workers: 2 }, 0, 9],
+  ['retries', { retry: 3 }, 0, 0],
+  ['bad photos that cause the same error', {}, 0.05, 9],
 ])('with %s, a leaking engine fails few good photos', async (_, setting, bad, failedMax) => {
   const { goodFailed } = await upscale(photosOf(300, { large: 0.4, bad }), setting)
   expect(goodFailed).toBeLessThanOrEqual(failedMax)
 })
 
-test.each([
-  { bad: 0.05, badRunsMax: 11, loadsMax: 2 },
-  { bad: 0.4, badRunsMax: 117, loadsMax: 33 },
-  { bad: 0.9, badRunsMax: 192, loadsMax: 87 },
-])('a sound engine runs few bad inputs twice, at a share of $bad', async ({ bad, badRunsMax, loadsMax }) => {
-  const { goodFailed, badRuns, loads } = await upscale(photosOf(200, { bad }))
-  expect(goodFailed).toBe(0)
-  expect(badRuns).toBeLessThanOrEqual(badRunsMax)
-  expect(loads).toBeLessThanOrEqual(loadsMax)
+test.each([0.05, 0.4, 0.9])('at a share of %d, each bad input runs once and costs one load', async (bad) => {
+  const photos = photosOf(200, { bad })
+  const count = photos.filter((photo) => photo === 'bad').length
+  const { goodFailed, badRuns, loads } = await upscale(photos)
+  expect({ goodFailed, badRuns }).toEqual({ goodFailed: 0, badRuns: count })
+  expect(loads).toBeLessThanOrEqual(1 + count)
 })

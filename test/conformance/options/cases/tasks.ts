@@ -108,7 +108,7 @@ function scenesOf(submit: Submit) {
     await world.time.sleep(5000)
   }
 
-  /** The second run in a runner traps, after which a task may get an extra run. */
+  /** The second run in a runner traps, which may requeue its task. */
   const trapping: Scene = async (world, options) => {
     const page = await world.open()
     const run = ({ label }: Work): string => {
