@@ -1,11 +1,7 @@
-import { beforeEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { cases, fc } from '../../fixtures/fast-check.ts'
-import { captureWarnings } from '../../fixtures/warnings.ts'
 import { play } from './model/player.ts'
-import { ADDING_PROGRAM, PAUSING_PROGRAM, PROGRAM } from './model/programs.ts'
-
-// Programs resume jobs with another `shared`, which causes a warning.
-beforeEach(() => void captureWarnings())
+import { ADDING_PROGRAM, PAUSING_PROGRAM, PROGRAM, RETRYING_PROGRAM } from './model/programs.ts'
 
 test('the queue does only what a plain model of the guides allows', { timeout: 1_800_000 }, async () => {
   const programs = fc.oneof(PROGRAM, ADDING_PROGRAM)
@@ -16,4 +12,9 @@ test('the queue does only what a plain model of the guides allows', { timeout: 1
 test('paused jobs obey the model, with guests, reloads and earlier leaders', { timeout: 1_800_000 }, async () => {
   const property = fc.asyncProperty(PAUSING_PROGRAM, async (program) => void expect(await play(program)).toEqual([]))
   await fc.assert(property, { numRuns: cases({ ci: 25, nightly: 500 }), endOnFailure: true })
+})
+
+test('retries, repeated ids and the number of runs obey the model', { timeout: 1_800_000 }, async () => {
+  const property = fc.asyncProperty(RETRYING_PROGRAM, async (program) => void expect(await play(program)).toEqual([]))
+  await fc.assert(property, { numRuns: cases({ ci: 30, nightly: 1000 }), endOnFailure: true })
 })

@@ -1,11 +1,7 @@
-import { beforeEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { fc } from '../../fixtures/fast-check.ts'
-import { captureWarnings } from '../../fixtures/warnings.ts'
 import { play } from './model/player.ts'
 import { ADDING_PROGRAM, PROGRAM } from './model/programs.ts'
-
-// Programs resume jobs with another `shared`, which causes a warning.
-beforeEach(() => void captureWarnings())
 
 test('the queue does only what a plain model of the guides allows', async () => {
   const property = fc.asyncProperty(PROGRAM, async (program) => void expect(await play(program)).toEqual([]))

@@ -9,7 +9,19 @@ const BATCH_SLACK = 1400
 const KEPT = 10_000
 
 export type Outcome = 'open' | 'done' | 'failed' | 'cancelled' | 'deleted'
-export type Rule = 'once' | 'kept' | 'order' | 'order of calls' | 'start' | 'outcome' | 'chain' | 'ends' | 'pause'
+export type Rule =
+  | 'once'
+  | 'runs'
+  | 'same call'
+  | 'stop'
+  | 'kept'
+  | 'order'
+  | 'order of calls'
+  | 'start'
+  | 'outcome'
+  | 'chain'
+  | 'ends'
+  | 'pause'
 
 export interface Terms {
   readonly id: string
@@ -34,6 +46,8 @@ interface Task extends Terms {
   awaited: readonly string[]
   retriesLeft: number
   hasBegun: boolean
+  /** It stays true when the task is deleted. */
+  hasSucceeded: boolean
   /** True if deduplication may have dropped the task. It need not run, and holds up no other. */
   isOptional: boolean
 }
@@ -71,7 +85,7 @@ export class PlainQueue {
     const dueAt = now + terms.delay
     const placedAt = terms.delay === 0 || terms.isDebounced ? now : dueAt + SLACK
     const times = { addedAt: now, dueAt, placedAt, endedAt: 0 }
-    const run = { awaited: terms.after, retriesLeft: terms.retries, hasBegun: false }
+    const run = { awaited: terms.after, retriesLeft: terms.retries, hasBegun: false, hasSucceeded: false }
     const holders = [...this.tasks.values()].filter(
       ({ dedup, state, endedAt }) =>
         dedup !== undefined && dedup.key === terms.dedup?.key && (state === 'open' || now < endedAt + SLACK),
@@ -122,6 +136,9 @@ export class PlainQueue {
     const task = this.get(id)
     const isCurrent = task.state === 'open' || (task.state !== 'done' && this.#now() < task.endedAt + SLACK)
     this.require(isCurrent, 'start', `${id} starts although it is ${task.state}`)
+    this.require(task.retriesLeft >= 0, 'runs', `${id} runs again after ${task.retries + 1} errors`)
+    for (const other of task.runsAnyway ? [] : task.after)
+      this.require(this.get(other).hasSucceeded, 'start', `${id} starts although ${other} has not succeeded`)
     this.require(!this.isPaused, 'start', `${id} starts in a paused queue`)
     this.require(this.#now() >= task.dueAt, 'start', `${id} starts before it is due`)
     if (!task.hasBegun) {
@@ -170,14 +187,32 @@ export class PlainQueue {
     return true
   }
 
-  /** A retried task waits for its unfinished dependencies, and ignores the failed ones. */
+  /** A retried task waits for the dependencies that have not succeeded, or fails because of them. */
   retry(id: string): boolean {
     const task = this.get(id)
     if (task.state !== 'failed' && task.state !== 'cancelled') return false
-    const awaited = task.after.filter((other) => this.get(other).state === 'open')
+    const awaited = task.after.filter((other) => !this.get(other).hasSucceeded)
     const times = { dueAt: 0, placedAt: this.#now() + SLACK }
     Object.assign(task, { ...times, state: 'open', awaited, retriesLeft: task.retries, hasBegun: false })
+    this.#failDependents()
     return true
+  }
+
+  /** True if the task has failed, and no retry of failed tasks can help it. */
+  isHopeless(id: string): boolean {
+    const { state, after, runsAnyway } = this.get(id)
+    const isLost = ({ state, hasSucceeded }: Task): boolean => !hasSucceeded && state !== 'open' && state !== 'failed'
+    return state === 'failed' && !runsAnyway && after.some((other) => isLost(this.get(other)))
+  }
+
+  /** Checks how a wait of several seconds for a task's result has ended. */
+  awaited(id: string, code: unknown, since: number): void {
+    const task = this.get(id)
+    const stops = [...this.tasks.values()].filter((other) => this.#stops(other))
+    if (code === 'GroupStopped') this.require(stops.length > 0, 'stop', `${id} is stopped by nothing`)
+    const isBehind = !task.hasBegun && task.state === 'open' && task.placedAt < since
+    const isStopped = isBehind && this.#older(task).some((other) => stops.includes(other) && other.endedAt < since)
+    this.require(!isStopped || code === 'GroupStopped', 'stop', `the result of the stopped ${id} gives ${code}`)
   }
 
   /** Checks that the queue may have forgotten a task. */
@@ -257,6 +292,7 @@ export class PlainQueue {
   #end(task: Task, state: Outcome): void {
     if (task.state !== 'open') return
     task.state = state
+    task.hasSucceeded = state === 'done'
     task.endedAt = this.#now()
     this.#failDependents()
   }

@@ -14,7 +14,7 @@ const TASK = fc.record({
   after: fc.oneof(fc.constant([]), fc.array(which, { maxLength: 2 })),
   runsAnyway: fc.boolean(),
   retries: oneOf(0, 1),
-  failures: oneOf(0, 0, 1, 2),
+  failures: oneOf<number>(0, 0, 1, 2),
   takes: oneOf(0, 730),
   /** The call repeats the id of an earlier task, or the deduplication key of its group. */
   repeats: fc.oneof(
@@ -119,9 +119,46 @@ export const PAUSING_PROGRAM = fc.record({
     .map(([rows, steps]) => [rows, ...steps]),
 })
 
+/** A call with the id of an earlier task, which is equal to the first call or differs in one way. */
+const REPEAT = fc.record({
+  kind: oneOf('repeat'),
+  which,
+  via: oneOf('add', 'addAll'),
+  differs: oneOf(null, null, 'id', 'input', 'file', 'requires', 'after'),
+})
+
+const FAILING_ADD = fc.tuple(ADD, oneOf(0, 1, 2, 3)).map(([add, failures]) => ({
+  ...add,
+  tasks: add.tasks.map((task, at) => (at === 0 ? { ...task, failures } : task)),
+}))
+
+const RETRYING_STEP = fc.oneof(
+  { weight: 4, arbitrary: FAILING_ADD },
+  { weight: 3, arbitrary: REPEAT },
+  { weight: 6, arbitrary: fc.record({ kind: oneOf('retry', 'retry', 'retry', 'cancel', 'delete'), which }) },
+  { weight: 2, arbitrary: fc.record({ kind: oneOf('result'), which }) },
+  { weight: 1, arbitrary: fc.record({ kind: oneOf('retry all') }) },
+  { weight: 2, arbitrary: fc.record({ kind: oneOf('pass'), ms: oneOf(3000, 3000, 14_000) }) },
+  { weight: 1, arbitrary: fc.record({ kind: oneOf('crash leader'), which }) },
+)
+
+/** Programs whose tasks often fail, in a page or in Web Workers, and are retried or added again. */
+export const RETRYING_PROGRAM = fc.record({
+  ...SETTINGS,
+  ordered: oneOf<string[]>(['g', 'h'], ['g'], []),
+  steps: fc
+    .tuple(
+      fc.record({ kind: oneOf('task worker'), place: oneOf('page', 'Web Worker', 'Web Worker') }),
+      FAILING_ADD,
+      fc.array(RETRYING_STEP, { minLength: 10, maxLength: 20, size: 'max' }),
+    )
+    .map(([worker, add, steps]) => [worker, add, ...steps]),
+})
+
 type Generated<A> = A extends { generate(...args: never[]): { value: infer T } } ? T : never
-export type Program = Generated<typeof PAUSING_PROGRAM>
-export type Step = Generated<typeof PAUSING_STEP>
+export type Program = Generated<typeof PAUSING_PROGRAM | typeof RETRYING_PROGRAM>
+export type Step = Program['steps'][number]
+export type RepeatStep = Generated<typeof REPEAT>
 export type AddStep = Generated<typeof ADD>
 export type TaskStep = Generated<typeof TASK>
 export type ItemsStep = Generated<typeof ITEMS>
