@@ -2,6 +2,7 @@
 // process, but the others outlive it for a moment, and continue to write to the profile.
 import { setTimeout as sleep } from 'node:timers/promises'
 import puppeteer, { type Browser, type LaunchOptions } from 'puppeteer-core'
+import { launchWithRetry } from './launch.ts'
 
 const EXIT_TIMEOUT_MS = 30_000
 
@@ -15,7 +16,7 @@ export interface RunningBrowser {
 }
 
 export async function startBrowser(options: LaunchOptions): Promise<RunningBrowser> {
-  const browser = await puppeteer.launch({ headless: true, ...options })
+  const browser = await launchWithRetry(() => puppeteer.launch({ headless: true, ...options }))
   const main = browser.process()
   if (main?.pid === undefined) throw new Error('The browser has no process.')
   const { pid } = main

@@ -19,6 +19,7 @@ import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync, createBrotliDecompress } from 'node:zlib'
 import { type BrowserContext, chromium } from '@playwright/test'
 import { browserPaths } from './installed-browsers.ts'
+import { launchWithRetry } from './launch.ts'
 
 /** A Chromium that can be started here, and what its process needs in its environment. */
 export interface Chromium {
@@ -98,13 +99,15 @@ export function chromiumArgs(...without: readonly string[]): string[] {
 /** Starts the Chromium that `findChromium` gives, headless, over a profile in a directory. */
 export async function launchChromium(profile: string, found?: Chromium, baseURL?: string): Promise<BrowserContext> {
   const { executablePath, env } = found ?? (await findChromium())
-  return await chromium.launchPersistentContext(profile, {
-    executablePath,
-    env: { ...process.env, ...env },
-    args: chromiumArgs(),
-    headless: true,
-    ...(baseURL === undefined ? {} : { baseURL }),
-  })
+  return await launchWithRetry(() =>
+    chromium.launchPersistentContext(profile, {
+      executablePath,
+      env: { ...process.env, ...env },
+      args: chromiumArgs(),
+      headless: true,
+      ...(baseURL === undefined ? {} : { baseURL }),
+    }),
+  )
 }
 
 function systemChromium(): Chromium | null {

@@ -28,7 +28,7 @@ test('closed keepers are collected with their listeners, and their records do no
     return page.evaluate('models.filter((model) => model.deref()).length')
   }
   // The engine may still refer to the objects of the last call.
-  await expect.poll(stillHeld, { timeout: 30_000 }).toBeLessThanOrEqual(1)
+  await expect.poll(stillHeld).toBeLessThanOrEqual(1)
   const records = await page.evaluate(() => Object.keys(localStorage).filter((key) => key.includes(':session:')))
   expect(records.length).toBeLessThan(VISITS - 1)
 })

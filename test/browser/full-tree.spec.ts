@@ -2,6 +2,7 @@ import { chromium } from '@playwright/test'
 import { chromiumArgs, findChromium } from './chromium.ts'
 import { expect, test } from './fixtures.ts'
 import { open } from './in-page.ts'
+import { launchWithRetry } from './launch.ts'
 
 /** The cap on each heap, in MiB. Without a limit on the tree, adding tasks reaches it. */
 const HEAP_MIB = 64
@@ -11,11 +12,13 @@ test('under a cap on memory, a page that adds without end is refused, drains its
   server,
 }, info) => {
   const { executablePath, env } = await findChromium()
-  const context = await chromium.launchPersistentContext(info.outputPath('profile'), {
-    executablePath,
-    env: { ...process.env, ...env },
-    args: [...chromiumArgs(), `--js-flags=--max-old-space-size=${HEAP_MIB}`],
-  })
+  const context = await launchWithRetry(() =>
+    chromium.launchPersistentContext(info.outputPath('profile'), {
+      executablePath,
+      env: { ...process.env, ...env },
+      args: [...chromiumArgs(), `--js-flags=--max-old-space-size=${HEAP_MIB}`],
+    }),
+  )
   try {
     const page = await context.newPage()
     await page.goto(`${server.origin}/test/browser/pages/blank.html`)

@@ -2,6 +2,7 @@ import { chromium } from '@playwright/test'
 import { chromiumArgs, findChromium } from './chromium.ts'
 import { expect, test } from './fixtures.ts'
 import { open } from './in-page.ts'
+import { launchWithRetry } from './launch.ts'
 
 /** Runs in the replica's worker, and collects garbage whenever a file is being opened. */
 function collectDuringOpens(): void {
@@ -15,11 +16,13 @@ function collectDuringOpens(): void {
 
 test('files are stored and read although garbage is collected while they are opened', async ({ server }, info) => {
   const { executablePath, env } = await findChromium()
-  const context = await chromium.launchPersistentContext(info.outputPath('profile'), {
-    executablePath,
-    env: { ...process.env, ...env },
-    args: [...chromiumArgs(), '--js-flags=--expose-gc'],
-  })
+  const context = await launchWithRetry(() =>
+    chromium.launchPersistentContext(info.outputPath('profile'), {
+      executablePath,
+      env: { ...process.env, ...env },
+      args: [...chromiumArgs(), '--js-flags=--expose-gc'],
+    }),
+  )
   try {
     const page = await context.newPage()
     await page.goto(`${server.origin}/test/browser/pages/blank.html`)

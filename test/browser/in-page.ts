@@ -21,6 +21,8 @@ export const open = (
   page.evaluate(
     async ([name, rest]) => {
       window.notices = []
+      // The page imports the library dynamically, which may end after its `load` event.
+      while (!window.tabkeeper) await new Promise((resolve) => setTimeout(resolve, 10))
       const began = performance.now()
       window.keeper = await window.tabkeeper.Keeper.open({
         ensemble: name,

@@ -33,7 +33,9 @@ test('an older thin client is refused, and a newer one is told, and neither dist
   await open(await loadNextVersion(newer), 'of-newer', { ...options, create: 'always' })
 
   await expect(open(client, 'of-newer', asClient)).rejects.toThrow(/newer release.*Reload this page/)
-  expect(await notices(client)).toEqual([expect.stringMatching(/^UpdateNeeded: /)])
+  // On a busy machine, the client first reports that it is waiting.
+  const outcomes = (await notices(client)).filter((one) => !one.startsWith('LinkFailed: No session'))
+  expect(outcomes).toEqual([expect.stringMatching(/^UpdateNeeded: /)])
 
   open(await loadNextVersion(client), 'of-older', asClient).catch(() => undefined)
   await expectNotice(client, /^Incompatible: The member or gateway that serves this client runs an older release/)

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Browser, chromium, expect as hasty, type Page } from '@playwright/test'
 import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
+import { launchWithRetry } from '../../browser/launch.ts'
 import { blocksOf } from '../../fixtures/documents.ts'
 import { freePorts, HOST } from '../../fixtures/free-ports.ts'
 import { drawPhotos } from '../../fixtures/photos.ts'
@@ -72,7 +73,9 @@ export async function checkTutorial(tarball: string, folder: string): Promise<vo
     for (const block of blocks.splice(0, count)) save(block)
   }
   const { executablePath, env } = await findChromium()
-  const browser = await chromium.launch({ executablePath, env: { ...process.env, ...env }, args: chromiumArgs() })
+  const browser = await launchWithRetry(() =>
+    chromium.launch({ executablePath, env: { ...process.env, ...env }, args: chromiumArgs() }),
+  )
   try {
     mkdirSync(folder)
     await type(/^finished/m, folder)

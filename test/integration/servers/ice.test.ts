@@ -9,6 +9,7 @@ import puppeteer, { type LaunchOptions } from 'puppeteer-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { IceServer } from '../../../src/node/index.ts'
 import { chromiumArgs, findChromium } from '../../browser/chromium.ts'
+import { launchWithRetry } from '../../browser/launch.ts'
 import { Client } from './client.ts'
 import { freePort, Program, tabkeeper } from './process.ts'
 
@@ -94,7 +95,8 @@ async function startRouter(): Promise<number> {
 
 test.each(Object.entries(BROWSERS))('%s learns the address of its router', async (_, optionsOf) => {
   const urls = `stun:${HOST}:${await startRouter()}`
-  const browser = await puppeteer.launch({ headless: true, ...(await optionsOf()) })
+  const options = await optionsOf()
+  const browser = await launchWithRetry(() => puppeteer.launch({ headless: true, ...options }))
   onTestFinished(() => browser.close())
   const page = await browser.newPage()
   await page.goto(site)

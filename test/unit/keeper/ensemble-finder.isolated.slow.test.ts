@@ -152,7 +152,7 @@ async function expectWaiting(by: SignalServer, more: { create?: 'never' }, why: 
   const entering = one.joinEnsemble()
   entering.catch(() => undefined)
   const told = { code: 'FounderNeeded', message: expect.stringContaining(why) }
-  await expect.poll(() => one.notices, { timeout: 9000 }).toEqual([told])
+  await expect.poll(() => one.notices).toEqual([told])
   giveUp.abort()
   await expect(entering).rejects.toMatchObject({ code: 'Aborted' })
 }
@@ -329,7 +329,7 @@ describe('a page that ended while creating an ensemble, before its grant was con
     const one = page(by)
     Object.assign(one.disk, { ensemble: one.own, wasNeverWritten: true })
     const entering = one.joinEnsemble()
-    await expect.poll(() => one.notices, { timeout: 9000 }).toMatchObject([{ code: 'FounderNeeded' }])
+    await expect.poll(() => one.notices).toMatchObject([{ code: 'FounderNeeded' }])
     await member(by, theirs)
     expect((await entering)[1].ensemble).toBe(theirs)
     expect(one.calls).toEqual(['never', 'discard', 'terminate', 'join'])

@@ -46,4 +46,4 @@ test('a page is notified when the disk of a voting server is full, and writes re
     await server.close()
     await rm(folder, { recursive: true, force: true })
   }
-}, 60_000)
+})

@@ -143,7 +143,7 @@ describe('the log store of a signaling server', () => {
     expect(await numbers(logs)).toEqual([0, 1])
     expect(logs.get(id)).toMatchObject({ next: 2, bytes: 64 })
     vi.restoreAllMocks()
-  }, 20_000)
+  })
 
   it('is written only by the connection that votes with a log, until that is silent for two seconds', async () => {
     const logs = await start()

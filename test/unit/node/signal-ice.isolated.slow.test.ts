@@ -54,7 +54,7 @@ test('a busy STUN port is a warning, and is taken over when it is free', async (
   expect([await ask(), notices]).toMatchObject([{ stunPort: port }, [expect.stringContaining('EADDRINUSE')]])
   await first.server.close()
   await expect.poll(() => notices[1]).toContain('now answers')
-}, 30_000)
+})
 
 test('TURN credentials expire, and beyond their rate a page gets only STUN', async () => {
   const turn = { ice: ['turn:turn.invalid', STUN], turnSecret: 'a-secret', turnCredentialsPerMinute: 1 }

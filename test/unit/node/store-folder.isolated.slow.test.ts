@@ -190,7 +190,7 @@ describe('a store that lies directly in a folder', () => {
     await expect.poll(() => readdirSync(files).filter((name) => /^(aa|bb|cc)(\.|$)/.test(name))).toEqual([])
     expect(contentsOf(files)).toMatchObject(before)
     expect(warnings.mock.calls.flat()).toEqual([expect.stringMatching(/"holiday.mp4".*left alone/)])
-  }, 30_000)
+  })
 
   test('leaves a foreign admin.json alone, and its commands still reach the server', async () => {
     const warnings = captureWarnings()

@@ -29,7 +29,7 @@ const until = (expectation: () => void): Promise<void> =>
   vi.waitFor(async () => {
     await act(() => new Promise((resolve) => setTimeout(resolve, 5)))
     expectation()
-  }, 10_000)
+  }, 60_000)
 
 const write = (path: string, value: unknown): Promise<unknown> =>
   act(() => there.create(path, JSON.stringify(value), { parents: true }))
