@@ -32,7 +32,13 @@ function execute({ name, command, env, runner, lane }: Stage): Promise<{ status:
     PROGRESS_EVERY_MS,
   )
   const child = spawn(program, args, {
-    env: { ...process.env, ...env, BROWSER_TESTS: name, TESTS_ALONE: lane === 'alone' ? '1' : undefined },
+    env: {
+      ...process.env,
+      ...env,
+      BROWSER_TESTS: name,
+      TESTS_ALONE: lane === 'alone' ? '1' : undefined,
+      TESTS_IN_BACKGROUND: lane === 'background' ? '1' : undefined,
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: lane === 'background' && HAS_AUTOGROUPS,
   })

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { jobsOf } from '../../scripts/stages/jobs.ts'
-import { selectStages } from '../../scripts/stages/table.ts'
+import { type Stage, selectStages } from '../../scripts/stages/table.ts'
 import { HARNESSES } from '../simulation/harness.ts'
 
 const names = (...args: Parameters<typeof selectStages>): string[] => selectStages(...args).map(({ name }) => name)
@@ -15,9 +15,22 @@ test('CI runs every stage of npm test, and every profile of the simulator', () =
 test('no stage that takes all cores runs beside a browser', () => {
   const takesAllCores = /^npx (tsc|biome|vitest run --project)/
   const stages = selectStages('ci', []).filter(({ command }) => takesAllCores.test(command.join(' ')))
-  expect(stages.map(({ name, lane }) => [name, lane])).toEqual(
-    ['types', 'lint', 'unit', 'unit-slow'].map((name) => [name, 'all-cores']),
-  )
+  expect(stages.map(({ name, lane }) => [name, lane])).toEqual([
+    ...['types', 'lint', 'unit', 'unit-slow'].map((name) => [name, 'all-cores']),
+    // In the background, Vitest has one worker.
+    ...[1, 2, 3, 4].map((shard) => [`unit-virtual-${shard}`, 'background']),
+  ])
+})
+
+test('CI runs every project of Vitest but the nightly one, and every shard', () => {
+  const valuesOf = (flag: string, stages: readonly Stage[]): string[] =>
+    stages.flatMap(({ command }) => command.filter((_, index) => command[index - 1] === flag))
+  const patterns = valuesOf('--project', selectStages('ci', [])).map((one) => new RegExp(`^${one.replace('*', '.*')}$`))
+  const config = readFileSync(new URL('../../vitest.config.ts', import.meta.url), 'utf8')
+  const projects = [...config.matchAll(/name: '([\w-]+)'/g)].map(([, name = '']) => name)
+  expect(projects.filter((name) => !patterns.some((pattern) => pattern.test(name)))).toEqual(['nightly'])
+  for (const group of ['browser', 'unit-virtual'])
+    expect(valuesOf('--shard', selectStages('ci', [group])).sort()).toEqual(['1/4', '2/4', '3/4', '4/4'])
 })
 
 test.each(['ci', 'nightly'] as const)('each stage of %s can be repeated alone', (tier) => {

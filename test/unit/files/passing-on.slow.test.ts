@@ -18,4 +18,4 @@ it('photos are uploaded once by their origin, and not at all if it processes the
   const { left, ranAtOrigin } = await runVirtualPhotos({ ...job, worksAtOrigin: true })
   expect(ranAtOrigin).toBeGreaterThan(3)
   expect(left).toBeLessThan(0.9)
-}, 60_000)
+})

@@ -20,4 +20,4 @@ test('half of a class closes its pages within a second, voters too: the others a
     const served = [...crowd.members.values()].filter(({ serves }) => serves)
     expect([seed, served.length]).toEqual([seed, PAGES / 2])
   }
-}, 60_000)
+})

@@ -58,10 +58,6 @@ test.each(recordedSince('0.7'))(
   600_000,
 )
 
-test.each(recordedSince('0.7'))(
-  'after %s, that also holds with the default limits',
-  async (release) => {
-    await play([{ days: 40, jobs: [{ size: 1050, kind: 'unfinished' }], tasks: 25 }], { release, past: 'large' })
-  },
-  120_000,
-)
+test.each(recordedSince('0.7'))('after %s, that also holds with the default limits', async (release) => {
+  await play([{ days: 40, jobs: [{ size: 1050, kind: 'unfinished' }], tasks: 25 }], { release, past: 'large' })
+})
