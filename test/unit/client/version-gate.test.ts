@@ -65,10 +65,12 @@ test('a write that is made during an outage is not sent if the number has risen 
   server.start()
   const newer = Client.connect(server.connect, options)
   await newer.setData(NODE, String(VERSION + 1))
-  await vi.waitFor(async () => {
-    await options.clock.advance(100)
-    expect(found).toEqual([VERSION + 1])
-  })
+  await expect
+    .poll(async () => {
+      await options.clock.advance(100)
+      return found
+    })
+    .toEqual([VERSION + 1])
   await client.close(new KeeperError('UpdateNeeded'))
   expect([await write, textOrEmpty((await newer.getData('/tk/record')).data)]).toEqual(['UpdateNeeded', 'old'])
 })
@@ -107,7 +109,7 @@ test('a client that sees what a newer one has written does not write back, even 
   }
   await client.getData('/tk/record', { watch: writeBack })
   await Promise.all([other.setData(NODE, String(VERSION + 1)), other.setData('/tk/record', 'new')])
-  await vi.waitFor(() => expect(found).toEqual([VERSION + 1]))
+  await expect.poll(() => found).toEqual([VERSION + 1])
   await client.close(new KeeperError('UpdateNeeded'))
   expect([foundAtWrite, await write]).toEqual([[], 'UpdateNeeded'])
   expect(textOrEmpty((await other.getData('/tk/record')).data)).toBe('new')

@@ -97,10 +97,10 @@ describe('the log of an ensemble at a signaling server', () => {
     await server.close()
     server = await start({ keepBytesPerEnsemble: 60_000 }, port)
     replica.texts.push('c')
-    await expect.poll(kept, { timeout: 5000 }).toBeGreaterThan(30_000)
+    await expect.poll(kept).toBeGreaterThan(30_000)
     expect(replica.snapshots).toEqual([1])
     replica.texts.push(...'defgh')
-    await expect.poll(async () => (await kept()) && replica.snapshots, { timeout: 5000 }).toEqual([1, 8])
+    await expect.poll(async () => (await kept()) && replica.snapshots).toEqual([1, 8])
   })
 
   test('is read after two seconds by a replica that is alone, and later by one that is not', async () => {

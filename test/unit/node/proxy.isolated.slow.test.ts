@@ -1,5 +1,5 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import WebSocket from 'ws'
 import { Client } from '../../../src/client/client.ts'
 import { type PipeSocket, webSocketPipe } from '../../../src/client/web-socket-pipe.ts'
@@ -71,7 +71,7 @@ async function open() {
   const reasons: string[] = []
   pipe.onframe = (frame) => frames.push([...frame])
   pipe.onclose = (reason) => reasons.push(reason)
-  await vi.waitUntil(() => sockets.length > before)
+  await expect.poll(() => sockets.length).toBeGreaterThan(before)
   const server = sockets.at(-1) as Socket
   const received: number[] = []
   server.on('data', (chunk) => received.push(...chunk))

@@ -86,7 +86,7 @@ describe('signaling by servers', () => {
     await one.close()
     await expect.poll(() => a.status[0]?.open).toBe(false)
     const again = await server(port)
-    await expect.poll(() => again.health.topics, { timeout: 3000 }).toBe(3)
+    await expect.poll(() => again.health.topics).toBe(3)
     expect(reached).toBe(2)
     second.signaling.send(announce(bob))
     await expect.poll(() => first.heard).toEqual([announce(bob)])

@@ -85,7 +85,7 @@ test('the next owner has every acknowledged write, and the former one stores no 
 test('a log with a journal is offered only once it has taken the journal in', async () => {
   const older = await worker('older').claim({ isRevocable: false })
   const entries = [{ zxid: makeZxid(1, 1), kind: 'txn' as const, bytes: utf8('x') }]
-  await vi.waitFor(() => expect(older.log.writeNow?.([{ kind: 'append', entries }], STRICT)).toBe(true))
+  await expect.poll(() => older.log.writeNow?.([{ kind: 'append', entries }], STRICT)).toBe(true)
   const { locks, claim } = worker('thief')
   const own = await claim()
   expect(await offeredLogs(locks, own.recovered)).toEqual([])
