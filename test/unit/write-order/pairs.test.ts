@@ -5,6 +5,7 @@ import type { AnyTasks, TaskContext } from '../../../src/index.ts'
 import type { Calls } from '../../../src/recipes/calls.ts'
 import { Services } from '../../../src/recipes/services.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 import { codeOf } from '../recipes/lossy.ts'
 import type { LastingTab } from '../recipes/tabs.ts'
 import { QueueTabs } from '../tasks/queue-tabs.ts'
@@ -60,7 +61,11 @@ test.each<[string, () => Promise<unknown>]>([
   ['map', () => queue.map('work', [1, 2], { id: 'old' })],
   ['map without an id', () => queue.map('work', [1, 2])],
   ['schedule', () => queue.schedule('hourly', { every: 3_600_000 }, { name: 'work', input: 1 })],
-  ['ordered adds', () => Promise.all([1, 2].map((n) => queue.add('work', n, { group: 'g', dedup: { key: `${n}` } })))],
+  [
+    'add behind a job in an ordered group',
+    () => Promise.all([queue.map('work', [1, 2], { group: 'g' }), queue.add('work', 1, { group: 'g' })]),
+  ],
+  ['map with many inputs', () => queue.map('work', Array(200).keys(), { batches: false })],
   [
     'addAll with dependencies',
     () =>
@@ -70,6 +75,13 @@ test.each<[string, () => Promise<unknown>]>([
       ]),
   ],
 ])('`queue.delete` comes between an earlier %s and a later add', async (_, call) => {
+  const late = async <T>(code: Promise<T>): Promise<T> => {
+    await new Promise<void>((resolve) => tab.clock.after(2000, resolve))
+    return code
+  }
+  const { jobs, schedules } = LOADED_EXTRAS
+  const extras = { ...LOADED_EXTRAS, jobs: () => late(jobs()), schedules: () => late(schedules()) }
+  queue = new TaskQueue({ ...tab, extras }, 'q')
   await tabs.until(queue.configure({ groups: { g: { ordered: true } } }))
   const calls = [call(), queue.delete(), queue.add('work', 3, { id: 'new' })]
   await tabs.until(Promise.all(calls))
