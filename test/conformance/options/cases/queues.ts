@@ -322,7 +322,7 @@ const ofGroups = (key: 'eachGroup' | 'groups'): Case[] => [
   ...vary(
     'QueueAdmin.configure',
     { wide },
-    { [`${key}.stopOnFailure`]: [true, false] },
+    { [`${key}.stopOnFailure`]: [false, true] },
     { base: { [key]: { ordered: true } } },
   ),
 ]
