@@ -196,8 +196,9 @@ export interface DedupOptions {
    * - `join`: it is not added, and `add` returns the handle of the existing task.
    * - `reject`: `add` rejects with `NodeExists`.
    * - `replace`: it replaces the existing task, which is cancelled even if it is running.
-   * - `debounce`: it replaces the existing task, but lets a running attempt finish. So only the
-   *   last task of a burst runs, `delay` milliseconds after it was added. Requires `delay`.
+   * - `debounce`: it replaces the existing task, but waits for a running attempt to finish. So
+   *   only the last task of a burst runs, at least `delay` milliseconds after it was added, and
+   *   after any older handler. Requires `delay`.
    * - `rerun`: it runs after the task that is running now, and replaces any task that is already
    *   waiting to do so. Cannot be combined with `after`.
    *
