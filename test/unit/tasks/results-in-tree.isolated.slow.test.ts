@@ -1,12 +1,13 @@
-// Where a signaling server stores the log, the first megabyte of batched results needs no file.
+// Where a signaling server stores the log, batched results need no file while the tree has room.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { serverLogs } from '../../../src/base/server-logs.ts'
+import { sleep } from '../../../src/recipes/deadline.ts'
 import { JobTracker } from '../../../src/task-client/jobs/job-tracker.ts'
 import type { MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import { readHead } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
-import type { AnyTasks } from '../../../src/task-model/task-types.ts'
+import type { AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 import { ExecutorTabs, numbers, PLACES } from './executor-tabs.ts'
@@ -56,15 +57,35 @@ test.each(PLACES)('in a %s, a batch ends before its results outgrow a record', a
   await tabs.work(place, () => ({ work }))
   expect(await resultsOf(750)).toEqual(numbers(750).map(resultOf))
   expect(work).toHaveBeenCalledTimes(750)
-  expect(await firstInFile()).toBeGreaterThanOrEqual(650)
-  expect(treeBytes()).toBeLessThan(2e6)
+  expect(await firstInFile()).toBe(Number.POSITIVE_INFINITY)
 })
 
-test('several workers share the megabyte', async () => {
+test('the results of one job stay until the tree has no room, and are files after that', async () => {
+  serverLogs.add({ hasRoom: async () => treeBytes() < 3e6 })
   for (const _ of numbers(3)) await tabs.work('page', () => ({ work: text }))
-  await resultsOf(2000)
-  expect(await firstInFile()).toBeGreaterThanOrEqual(500)
-  expect(treeBytes()).toBeLessThan(2e6)
+  expect(await resultsOf(3000)).toEqual(numbers(3000).map(text))
+  expect(await firstInFile()).toBeLessThan(3000)
+  expect(treeBytes()).toBeGreaterThan(3e6)
+  expect(treeBytes()).toBeLessThan(3.8e6)
+})
+
+test.each<[string, MapOptions, boolean]>([
+  ['become files', {}, true],
+  ['stay with spillResults: false', { spillResults: false }, false],
+  ['stay with batches: false', { batches: false }, false],
+  ['stay with alsoCommit', {}, false],
+])('without room, the results of small batches %s', async (title, options, areFiles) => {
+  serverLogs.add({ hasRoom: async () => false })
+  const resultOf = (n: number) => ({ n: BigInt(n), text: String(n).padEnd(400) })
+  const work = async (n: number, context: TaskContext): Promise<unknown> => {
+    if (title.includes('alsoCommit')) context.alsoCommit([{ op: 'create', path: `/row-${n}` }])
+    await sleep(here.tab.clock, 20)
+    return resultOf(n)
+  }
+  await tabs.until(here.queue.worker({ work }))
+  expect(await resultsOf(200, options)).toEqual(numbers(200).map(resultOf))
+  expect(tabs.held > 0).toBe(areFiles)
+  if (areFiles) expect(treeBytes()).toBeLessThan(200 * 400)
 })
 
 test.each(['without a server log', 'with spillResults'])('large batches become files %s', async (how) => {
