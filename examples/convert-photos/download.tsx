@@ -2,6 +2,7 @@
 // Of a paused job, it has the photos that are done.
 import { downloadZip } from 'client-zip'
 import { useState } from 'react'
+import { KeeperError } from 'tabkeeper'
 import { Action } from '../common/action.tsx'
 import { saveAs } from '../common/save.ts'
 import { count } from '../common/status.ts'
@@ -21,6 +22,7 @@ export function Download({ album }: { album: readonly Selection[] }) {
   async function download() {
     const stop = new AbortController()
     const names = new Set<string>()
+    let isIncomplete = false
     let timer: ReturnType<typeof setTimeout> | undefined
     function report() {
       setRunning(stop)
@@ -33,15 +35,22 @@ export function Download({ album }: { album: readonly Selection[] }) {
       report()
       for (const selection of await withNames(album)) {
         const { paused, open } = selection.listed!.progress
-        for await (const { index, value } of converted(selection, stop.signal, { wait: !paused || open === 0 })) {
-          report()
-          yield { name: takeName(pathOf(selection, index), names), input: value }
+        try {
+          for await (const { index, value } of converted(selection, stop.signal, { wait: !paused || open === 0 })) {
+            report()
+            yield { name: takeName(pathOf(selection, index), names), input: value }
+          }
+        } catch (error) {
+          // A loop that does not wait throws this after the last photo that it can reach.
+          if (!(error instanceof KeeperError && error.code === 'Unreachable')) throw error
+          isIncomplete = true
         }
       }
     }
     try {
       await save(() => downloadZip(entries()))
-      setNote(`Saved ${count(names.size, 'photo')}.`)
+      const missing = isIncomplete ? ' Others are missing, because they are on a device that is away.' : ''
+      setNote(`Saved ${count(names.size, 'photo')}.${missing}`)
     } catch (error) {
       setNote('')
       // Closing the browser's dialog causes an AbortError.

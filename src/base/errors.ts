@@ -160,6 +160,11 @@ export type LocalCode =
   /** No member in reach accepts another client. Try again, or open the page with a replica. */
   | 'TooManySessions'
   /**
+   * A finished result is a file that only devices out of reach have. Open the device that the
+   * message names, or call `job.retry()`.
+   */
+  | 'Unreachable'
+  /**
    * The awaited task or job waits behind a failed task of an ordered group, whose error is the
    * `cause`. Retry or delete that task, and wait again: nothing was cancelled.
    */

@@ -23,16 +23,21 @@ export async function holdersOf(
   return holders
 }
 
-/** Returns one of these files that neither this browser nor another open one has, or null. */
+/**
+ * Returns one of these files that neither this browser nor another open one has, or null. The
+ * browsers in `silent` count as closed.
+ */
 export async function unreachableFile(
   { client, files }: QueueContext,
   parts: readonly FilePart[],
+  silent?: ReadonlySet<string>,
 ): Promise<FilePart | null> {
   if (files === undefined || parts.length === 0) return null
   // `present` lists the browsers with a file store that are online now.
   const [holders, present] = await Promise.all([holdersOf(client, parts), listHolders(client)])
+  const others = present.filter(({ browser }) => browser !== files.browser && !silent?.has(browser))
   for (const [at, part] of parts.entries()) {
-    const isElsewhere = present.some(({ browser }) => browser !== files.browser && holders[at]?.includes(browser))
+    const isElsewhere = others.some(({ browser }) => holders[at]?.includes(browser))
     if (!isElsewhere && !(await files.has(part))) return part
   }
   return null

@@ -237,7 +237,7 @@ describe('the results so far', () => {
     }
     expect(await tabs.until(read(there))).toEqual(['0'])
     there.tab.expire()
-    expect(await tabs.until(read(here))).toEqual([])
+    expect(await tabs.codeOf(read(here))).toBe('Unreachable')
   })
 })
 
