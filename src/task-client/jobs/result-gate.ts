@@ -47,7 +47,7 @@ export class ResultGate implements Gate {
     this.#news.wake()
   }
 
-  /** Notes that another call has the lock. The inputs of a complete job cannot change any more. */
+  /** Notes that another call may have the lock. The inputs of a complete job cannot change any more. */
   standBy(): void {
     if (this.#opening.stored.head.total === null) this.#isOpen = false
     this.#news.wake()

@@ -2,7 +2,8 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Job, MapOptions } from '../../../src/task-client/jobs/job-types.ts'
-import type { AddOptions, TaskContext } from '../../../src/task-model/task-types.ts'
+import type { AddOptions, AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
+import { TaskQueue } from '../../../src/tasks/task-queue.ts'
 import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
 import { loadTree } from './tree-recording.ts'
 
@@ -215,6 +216,26 @@ describe('map', () => {
     await map(endless(), {}, await tabs.page())
     const job = await map(make([0, 1, 2, -1, 4]))
     expect(await read(job.results())).toMatchObject([[0, 1, 2], otherJob('inputs')])
+  })
+
+  test('a page that has slept gets no result for the other inputs that were added meanwhile', async () => {
+    const tab = await tabs.openLasting()
+    async function* late(): AsyncGenerator<unknown> {
+      yield* [0, 1]
+      await sleep(60_000)
+      yield* [2, 3]
+    }
+    const job = await tabs.until(new TaskQueue<AnyTasks>(tab, 'q').map('run', late(), { id: 'j' }))
+    const values: unknown[] = []
+    const loop = (async (): Promise<void> => {
+      for await (const { value } of job) values.push(value)
+    })().catch((error: unknown) => error)
+    await tabs.pass(2000)
+    tab.freeze()
+    await tabs.pass(20_000)
+    await resultOf(map([0, 1, -2, -3]))
+    tab.thaw()
+    expect([await tabs.until(loop, 120_000), values.sort()]).toMatchObject([otherJob('inputs'), [0, 1]])
   })
 
   test('a cancelled job gives its results only to its own inputs', async () => {
