@@ -72,7 +72,8 @@ export type AnyTasks = Readonly<Record<string, TaskType<any, any>>>
 export interface AddOptions {
   /**
    * The task's id: any well-formed string of 1 to 255 characters, such as a file's name. If a task
-   * with this id exists, nothing is added: see `onDuplicate`.
+   * with this id exists, nothing is added, and a call that differs from that task's is refused: see
+   * `onDuplicate`.
    *
    * An id is stored unchanged if it has up to 128 ASCII letters, digits or `._:@-`, and starts with
    * a letter, a digit or `_`. Any other is stored as a readable part and a hash. Reports, lists,
@@ -157,8 +158,8 @@ export interface AddOptions {
   readonly onDepFail?: OnDepFail
   /**
    * What happens if a task with this `id` exists: `add` returns the handle of that task (`'join'`),
-   * or rejects with `NodeExists` (`'reject'`). If the existing task has a different name, `add`
-   * always rejects.
+   * or rejects with `NodeExists` (`'reject'`). `add` always rejects if that task has another name,
+   * input, `requires` or `after`, or if one of its dependencies has been replaced since.
    *
    * @defaultValue `'join'`
    */

@@ -151,17 +151,21 @@ function scenesOf(submit: Submit) {
   }
 
   /** Calls come while the first task waits for any delay, while it runs, and after its end. */
-  const repeating: Scene = async (world, options) => {
-    const { queue } = await world.open()
-    await queue.worker(handlers(world), { slots: 8 })
-    await queue.add('run', { label: 'other' }, { dedup: { key: 'taken' }, delay: HOUR })
-    for (const at of [1000, 1500, 3500, 4000, 13_700, 14_300, 30_000]) {
-      await world.until(at)
-      const work = { label: `task ${at}`, ms: 3200 }
-      await timed(world, `call ${at}`, () => submit(world, queue, work, options).then(() => {}))
+  const repeatingWith =
+    (labelAt: (at: number) => string): Scene =>
+    async (world, options) => {
+      const { queue } = await world.open()
+      await queue.worker(handlers(world), { slots: 8 })
+      await queue.add('run', { label: 'other' }, { dedup: { key: 'taken' }, delay: HOUR })
+      for (const at of [1000, 1500, 3500, 4000, 13_700, 14_300, 30_000]) {
+        await world.until(at)
+        const work = { label: labelAt(at), ms: 3200 }
+        await timed(world, `call ${at}`, () => submit(world, queue, work, options).then(() => {}))
+      }
+      await world.until(40_000)
     }
-    await world.until(40_000)
-  }
+  const repeating = repeatingWith((at) => `task ${at}`)
+  const repeatingOneCall = repeatingWith(() => 'task')
 
   const failing: Scene = async (world, options) => {
     const { queue } = await world.open()
@@ -189,6 +193,7 @@ function scenesOf(submit: Submit) {
     spreading,
     depending,
     repeating,
+    repeatingOneCall,
     withFile,
   }
 }
@@ -239,7 +244,7 @@ const dateAt = (ms: number): Made => new Made(`the Date at ${ms}`, ({ time }) =>
 const timeAt = (ms: number): Made => new Made(`the time at ${ms}`, ({ time }) => time.wallTime() + ms)
 
 function ofTasks(call: string, submit: Submit): Case[] {
-  const { quick, failing, depending, repeating, withFile } = scenesOf(submit)
+  const { quick, failing, depending, repeating, repeatingOneCall, withFile } = scenesOf(submit)
   const dedup = { key: 'key' }
   return [
     ...ofScheduledTasks(call, submit),
@@ -256,7 +261,7 @@ function ofTasks(call: string, submit: Submit): Case[] {
     ...vary(call, { depending }, { onDepFail: ['run', 'fail'] }, { base: { after: ['bad', 'slow'] } }),
     ...vary(call, { depending }, { onDepFail: ['run'] }, { base: { after: ['cancelled'] } }),
     ...vary(call, { repeating }, { id: ['Größe.pdf'], dedup: [dedup] }),
-    ...vary(call, { repeating }, { onDuplicate: ['reject', 'join'] }, { base: { id: 'id' } }),
+    ...vary(call, { repeatingOneCall }, { onDuplicate: ['reject', 'join'] }, { base: { id: 'id' } }),
     ...vary(
       call,
       { repeating },
