@@ -385,6 +385,8 @@ export interface TaskHandle<Out, In = unknown> {
    *
    * @throws `TaskFailedError` if the task has failed permanently.
    * @throws `TaskCancelledError` if the task was cancelled.
+   * @throws `KeeperError` with `GroupStopped` if the task waits behind a failed task of an ordered
+   * group, also through `after`. It stays in the queue: retry or delete that task, and wait again.
    * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand, and `SessionExpired`
    * or `Closed` if no new session follows. These end only the wait, not the task.
    * @throws `KeeperError` with `NoNode` if the task does not exist, or was deleted.
@@ -438,14 +440,15 @@ export interface TaskHandle<Out, In = unknown> {
    * that is done can be retried too, if a file of its result is not stored in any open browser and
    * the task still has its input. The `reason` in its report then suggests a retry.
    *
-   * The task waits for those of its dependencies (`after`) that have not ended. A failed dependency
-   * does not hold it back.
+   * The task waits for those of its dependencies (`after`) that have not ended. If one has failed
+   * or was cancelled, even if it has been deleted since, the task fails again with
+   * `DependencyFailed`, unless it has `onDepFail: 'run'`.
    *
    * @returns False if the task is in none of these states, or if it was cancelled and its input is
    * gone. The input is gone if a newer task with its deduplication key replaced it, or if a release
    * before 0.3 cancelled it.
    * @throws `KeeperError` with `NodeExists` while another unfinished task has its deduplication
-   * key.
+   * key. In a group with `stopOnFailure`, a newer task with that key counts even after its end.
    */
   retry(): Promise<boolean>
   /**
