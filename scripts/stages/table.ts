@@ -61,11 +61,6 @@ const servers = (...args: string[]): Work =>
   onPostgres(vitest('--config', 'test/integration/servers/vitest.config.ts', ...args))
 const shard = (n: number): Work =>
   needing(['poppler'], browser('--grep-invert', '@smoke|@slow|@whole-browser|@alone', '--shard', `${n}/4`))
-/** The slow unit tests in virtual time. They are sharded, so that both lanes can finish them. */
-const inVirtualTime = (n: number): Work => ({
-  ...vitest('--project', 'virtual', '--shard', `${n}/4`),
-  lane: 'background',
-})
 /** A nightly simulation ends after 20 minutes, even if seeds are left. */
 const manySeeds = (profile: string, count: number): Work =>
   sim('--profile', profile, '--seeds', `1-${count}`, '--minutes', '20', '--jobs', '2')
@@ -170,11 +165,8 @@ const CI: Readonly<Record<string, Work>> = {
   'sim-secret': seeds('secret', '1-10'),
   'sim-pauses': sim('--profile', 'pauses', '--seeds', '1-30', '--require', PAUSE_MARKS.join(',')),
   'sim-walk': seeds('walk', '201-4000'),
-  // These come last, because Vitest limits the time to start a worker, and `unit` leaves none idle.
-  'unit-virtual-1': inVirtualTime(1),
-  'unit-virtual-2': inVirtualTime(2),
-  'unit-virtual-3': inVirtualTime(3),
-  'unit-virtual-4': inVirtualTime(4),
+  // This comes last, because Vitest limits the time to start a worker, and `unit` leaves none idle.
+  'unit-virtual': { ...vitest('--project', 'virtual'), lane: 'background' },
 }
 
 const NIGHTLY: Readonly<Record<string, Work>> = {

@@ -12,13 +12,12 @@ test('CI runs every stage of npm test, and every profile of the simulator', () =
   for (const profile of HARNESSES) expect(commands).toContainEqual(expect.stringContaining(`--profile ${profile} `))
 })
 
-test('no stage that takes all cores runs beside a browser', () => {
+test('no stage that takes all cores runs beside a browser, except at the lowest priority', () => {
   const takesAllCores = /^npx (tsc|biome|vitest run --project)/
   const stages = selectStages('ci', []).filter(({ command }) => takesAllCores.test(command.join(' ')))
   expect(stages.map(({ name, lane }) => [name, lane])).toEqual([
     ...['types', 'lint', 'unit', 'unit-slow'].map((name) => [name, 'all-cores']),
-    // In the background, Vitest has one worker.
-    ...[1, 2, 3, 4].map((shard) => [`unit-virtual-${shard}`, 'background']),
+    ['unit-virtual', 'background'],
   ])
 })
 
@@ -29,8 +28,7 @@ test('CI runs every project of Vitest but the nightly one, and every shard', () 
   const config = readFileSync(new URL('../../vitest.config.ts', import.meta.url), 'utf8')
   const projects = [...config.matchAll(/name: '([\w-]+)'/g)].map(([, name = '']) => name)
   expect(projects.filter((name) => !patterns.some((pattern) => pattern.test(name)))).toEqual(['nightly'])
-  for (const group of ['browser', 'unit-virtual'])
-    expect(valuesOf('--shard', selectStages('ci', [group])).sort()).toEqual(['1/4', '2/4', '3/4', '4/4'])
+  expect(valuesOf('--shard', selectStages('ci', ['browser'])).sort()).toEqual(['1/4', '2/4', '3/4', '4/4'])
 })
 
 test.each(['ci', 'nightly'] as const)('each stage of %s can be repeated alone', (tier) => {
