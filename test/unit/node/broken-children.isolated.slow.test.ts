@@ -13,3 +13,16 @@ test('a child is replaced after an uncaught error or a failure, and only the bad
   await expect(read('poison')).rejects.toThrow('invalid dimensions')
   expect(new Set([first, second, await read('good')]).size).toBe(3)
 }, 120_000)
+
+test('the files that a child has returned outlast its replacement after a later item of the job', async () => {
+  const queue = (await device()).queue('q')
+  await queue.worker(processes(new URL('./engine/process-handlers.ts', import.meta.url), { execArgv: WITH_TSX }))
+  const job = await queue.map('write', [...Array(35).keys()])
+  const whole = new Set<number>()
+  const read = async (): Promise<void> => {
+    for await (const { index, value } of job.results())
+      if ((await (value as Blob).text()) === `${index} `.repeat(10_000)) whole.add(index)
+  }
+  await expect(read()).rejects.toThrow('invalid dimensions')
+  expect(whole.size).toBe(34)
+}, 120_000)

@@ -17,14 +17,10 @@ test.each(['pm2', 'systemd'])(
     const task = await queue.add('runProgram', report)
     const [, child = 0, program = 0] = await hanging(report)
     if (manager === 'systemd') command.kill('SIGTERM')
+    // The child is signalled first, because it is replaced as soon as its handler has thrown.
+    process.kill(child, 'SIGTERM')
     process.kill(program, 'SIGTERM')
     await command.waitFor(/failed runProgram/)
-    try {
-      process.kill(child, 'SIGTERM')
-    } catch (error) {
-      // A command that is already stopping returns the task immediately, and ends its child.
-      expect([manager, error]).toMatchObject(['systemd', { code: 'ESRCH' }])
-    }
     if (manager === 'pm2') command.kill('SIGTERM')
     expect(await command.exit).toEqual([0, null])
     await queue.worker({ runProgram: () => 'returned' })

@@ -1,3 +1,5 @@
+import { openAsBlob, writeFileSync } from 'node:fs'
+import { tempPath } from '../../../../src/node/processes/temp-files.ts'
 import { serveTasks } from '../../../../src/task-worker/serve-tasks.ts'
 
 let isBroken = false
@@ -15,5 +17,11 @@ serveTasks({
       })
     })
     return process.pid
+  },
+  async write(n: number, context): Promise<Blob> {
+    if (n === 30) throw new Error('invalid dimensions')
+    const path = tempPath(context)
+    writeFileSync(path, `${n} `.repeat(10_000))
+    return openAsBlob(path)
   },
 })
