@@ -48,7 +48,7 @@ export function optionsIn(report: string): ApiOption[] {
 
   function referenced(name: string, [first, second]: readonly ESTree.Node[] = []): Property[] {
     if (VALUES.has(name)) return []
-    if (name === 'Pick' || name === 'Omit')
+    if (['Pick', 'Omit', 'Exclude'].includes(name))
       return propertiesOf(first).filter(({ key }) => keysOf(second).includes(key) === (name === 'Pick'))
     if (name === 'Record') return propertiesOf(second)
     if (['Partial', 'Readonly', 'Required', 'NoInfer', 'Array', 'ReadonlyArray'].includes(name))
@@ -79,7 +79,11 @@ export function optionsIn(report: string): ApiOption[] {
       case 'TSArrayType':
         return propertiesOf(node.elementType, owner)
       case 'TSIndexedAccessType':
-        return node.objectType.type === 'TSMappedType' ? propertiesOf(node.objectType, owner) : []
+        if (node.objectType.type === 'TSMappedType') return propertiesOf(node.objectType, owner)
+        if (node.indexType.type !== 'TSLiteralType') return []
+        return propertiesOf(node.objectType)
+          .filter(({ key }) => keysOf(node.indexType).includes(key))
+          .flatMap(({ type }) => propertiesOf(type))
       case 'TSMappedType': {
         // `{ [K in keyof T]?: T[K] }` has the properties of T.
         const [value] = node.typeAnnotation?.type === 'TSUnionType' ? node.typeAnnotation.types : [node.typeAnnotation]
