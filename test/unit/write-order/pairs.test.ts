@@ -27,6 +27,17 @@ afterEach(() => tabs.close())
 
 const stateOf = (id: string): Promise<unknown> => tabs.until(codeOf(queue.handle('work', id).state()))
 
+/** Makes `map` and `schedule` slow enough to be overtaken. */
+function loadCodeLate(): void {
+  const late = async <T>(code: Promise<T>): Promise<T> => {
+    await new Promise<void>((resolve) => tab.clock.after(2000, resolve))
+    return code
+  }
+  const { jobs, schedules } = LOADED_EXTRAS
+  const extras = { ...LOADED_EXTRAS, jobs: () => late(jobs()), schedules: () => late(schedules()) }
+  queue = new TaskQueue({ ...tab, extras }, 'q')
+}
+
 async function storedIds(): Promise<string[]> {
   const ids: string[] = []
   for await (const { id } of queue.tasks()) ids.push(id)
@@ -75,13 +86,7 @@ test.each<[string, () => Promise<unknown>]>([
       ]),
   ],
 ])('`queue.delete` comes between an earlier %s and a later add', async (_, call) => {
-  const late = async <T>(code: Promise<T>): Promise<T> => {
-    await new Promise<void>((resolve) => tab.clock.after(2000, resolve))
-    return code
-  }
-  const { jobs, schedules } = LOADED_EXTRAS
-  const extras = { ...LOADED_EXTRAS, jobs: () => late(jobs()), schedules: () => late(schedules()) }
-  queue = new TaskQueue({ ...tab, extras }, 'q')
+  loadCodeLate()
   await tabs.until(queue.configure({ groups: { g: { ordered: true } } }))
   const calls = [call(), queue.delete(), queue.add('work', 3, { id: 'new' })]
   await tabs.until(Promise.all(calls))
@@ -95,6 +100,17 @@ test('`queue.delete` does not wait for a `map` that waits for space', async () =
   await tabs.until(queue.add('work', 0, { id: 'old' }))
   await tabs.until(Promise.all([queue.map('work', [1]), queue.delete()]))
   expect(await stateOf('old')).toBe('NoNode')
+})
+
+test('`queue.delete` ends the wait of an `add` for a `map` that waits for space', async () => {
+  loadCodeLate()
+  await tabs.until(queue.configure({ maxPending: 2 }))
+  const calls = [queue.map('work', [1], { id: 'job' }), queue.add('work', 2, { id: 'next', after: ['job'] })]
+  await tabs.until(queue.add('work', 3))
+  await tabs.until(queue.configure({ maxPending: 1 }))
+  await tabs.pass(5000)
+  await tabs.until(Promise.all([...calls, queue.delete()]))
+  expect(await tabs.until(storedIds())).toEqual([])
 })
 
 test('`job.delete` after `map` with its id leaves no job', async () => {
