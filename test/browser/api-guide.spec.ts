@@ -109,6 +109,20 @@ test('the program of the API guide obeys its rate and a 429, stops, saves, and p
   expect(api.rowsWith(429).length).toBeGreaterThan(0)
   expect(api.rowsWith(429).length).toBeLessThanOrEqual(8)
   expect(api.requests.filter(({ at }, nth) => at - began < 1000 * Math.floor(nth / 10))).toEqual([])
+
+  // If rows are missing, Save asks first. The first click is refused, and saves nothing.
+  await page.evaluate(async () => {
+    const keeper = await window.tabkeeper.Keeper.open({ ensemble: 'guide' })
+    await (await keeper.queue('rows').job('rows.csv'))?.delete()
+  })
+  let downloads = 0
+  page.on('download', () => downloads++)
+  const refused = page.waitForEvent('dialog').then((dialog) => dialog.dismiss().then(() => dialog.message()))
+  await page.getByText('Save').click()
+  expect(await refused).toMatch(/rows\.csv.*Save the other rows\?$/)
+  page.once('dialog', (dialog) => void dialog.accept())
+  expect(await saved(page)).toEqual(fileOf([]))
+  expect(downloads).toBe(1)
   // The browser logs each response with an error status.
   expect(complaints.splice(0).filter((line) => !line.includes(api.url))).toEqual([])
 })

@@ -1,9 +1,10 @@
 // Keeps a `map` call from yielding the results of another call with its id. `map` resolves before
 // an iterator has been compared, and before a call that is still adding has stored all its inputs.
 import { swallow } from '../../base/debug.ts'
-import { hasCode } from '../../base/errors.ts'
+import { hasCode, KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { repeatable } from '../../client/retrying/after-stop.ts'
+import { waitSignal } from '../../recipes/deadline.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
@@ -13,6 +14,9 @@ import type { Gate, Opening, Results } from './job.ts'
 import { JobTracker } from './job-tracker.ts'
 import type { JobPlan } from './job-writer.ts'
 import { includes, type Span, spanOf, union } from './spans.ts'
+
+/** How long a loop with `wait: false` waits for the next input of an iterator, in milliseconds. */
+const INPUT_WITHIN = 30_000
 
 /**
  * The gate is open while all stored inputs are known to be those of the call: it has created the
@@ -59,8 +63,12 @@ export class ResultGate implements Gate {
     this.#news.wake()
   }
 
-  async *pass<Out>(results: Results<Out>, signal: AbortSignal | undefined): Results<Out> {
-    const confirm = (): Promise<void> => unlessAborted(this.#confirmInTurn(), signal)
+  async *pass<Out>(results: Results<Out>, signal: AbortSignal | undefined, waits = true): Results<Out> {
+    const until = (step: Promise<unknown>): Promise<unknown> =>
+      waits || this.#plan.inputs.size !== null ? unlessAborted(step, signal) : this.#unlessStalled(step, signal)
+    const confirm = (): Promise<unknown> => until(this.#confirmInTurn())
+    // The results would wait for this too, but without a limit.
+    if (!waits && this.#opening.decided !== undefined) await until(this.#opening.decided)
     try {
       for await (const result of results) {
         if (!this.#isOpen && !includes(this.#spans, result.index)) await confirm()
@@ -74,6 +82,23 @@ export class ResultGate implements Gate {
       throw error
     }
     await confirm()
+  }
+
+  /** Waits for `step` while the iterator keeps yielding, and rejects with Timeout otherwise. */
+  async #unlessStalled(step: Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
+    const { givenId, inputs } = this.#plan
+    for (;;) {
+      const { count } = inputs
+      using wait = waitSignal(this.#context.clock, { signal, timeout: INPUT_WITHIN })
+      try {
+        return await unlessAborted(step, wait.signal)
+      } catch (error) {
+        if (signal?.aborted || !wait.signal.aborted) throw error
+      }
+      if (inputs.count > count) continue
+      const message = `The results of the job ${givenId} are held back until this call's inputs have been compared with the stored ones, and none was read for ${INPUT_WITHIN / 1000} s. Read again later, or get the stored job with queue.job(id)`
+      throw new KeeperError('Timeout', message)
+    }
   }
 
   confirm(): Promise<void> | null {

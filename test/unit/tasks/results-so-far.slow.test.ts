@@ -1,11 +1,12 @@
 // `results({ wait: false })` neither hangs nor ends quietly if it has missed a finished result.
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import { JobTracker } from '../../../src/task-client/jobs/job-tracker.ts'
 import type { Job } from '../../../src/task-client/jobs/job-types.ts'
 import { readHead } from '../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
-import { AgeingTabs } from './ageing-tabs.ts'
+import { Browser, link } from '../files/stage.ts'
+import { AgeingTabs, DAY } from './ageing-tabs.ts'
 import { numbers } from './executor-tabs.ts'
 import type { FilePage } from './file-queue-tabs.ts'
 
@@ -76,6 +77,29 @@ test('it ends although other calls of this browser keep waiting for the same fil
   await tabs.until(others)
 })
 
+test.each([0, 3000])('files that queue on a slow link, which opens after %i ms, are not skipped', async (delay) => {
+  const other = new Browser(tabs, 'b2')
+  const [there, here] = [await tabs.page({}, other), await tabs.page()]
+  await tabs.until(there.queue.worker({ work: () => new Blob([new Uint8Array(4 * 2 ** 20)]) }))
+  const options = { id: 'j', batches: false, waitForCopy: false }
+  await tabs.until(there.queue.map('work', numbers(8), options).then((job) => job.result()))
+  const { clock } = here.tab
+  // The link carries 2 Mbit/s.
+  let [bytes, freeAt] = [0, 0]
+  const weigh = (frame: Uint8Array, sender: Browser): Uint8Array => {
+    bytes = sender === other ? frame.length : 0
+    return frame
+  }
+  const schedule = (deliver: () => void): void => {
+    if (bytes === 0) return queueMicrotask(deliver)
+    freeAt = Math.max(freeAt, clock.now()) + Math.ceil(bytes / 250)
+    clock.after(freeAt - clock.now(), deliver)
+  }
+  clock.after(delay, () => link([here.tab, tabs.browser], [there.tab, other], weigh, { schedule }))
+  const job = (await tabs.until(here.queue.job('j'))) ?? expect.unreachable()
+  expect(await tabs.until(save(job), 300_000)).toEqual({ indexes: numbers(8) })
+})
+
 /** Starts a worker that never finishes the item 20. */
 const work = ({ queue, tab }: FilePage) =>
   tabs.until(queue.worker({ work: (n: number) => sleep(tab.clock, n === 20 ? 1e7 : 0).then(() => n) }, { slots: 2 }))
@@ -115,4 +139,39 @@ test('it throws nothing while batches split, or after the items of a cancelled j
   expect(Math.min(done, collected)).toBeGreaterThan(0)
   const { indexes, error } = await tabs.until(save(job))
   expect([indexes.length, error]).toEqual([done, undefined])
+})
+
+describe('after a map call has resumed a job over an iterator', () => {
+  /** Leaves an incomplete job with 5 results. The new iterator yields `count` inputs, and then waits. */
+  async function resume(count: number, { every = 0, days = 0 } = {}) {
+    const here = await tabs.page()
+    await work(here)
+    function* broken(): Generator<number> {
+      yield* numbers(5)
+      throw new Error('the connection broke')
+    }
+    await tabs.errorOf(here.queue.map('work', broken(), { id: 'j' }).then((job) => job.result()))
+    tabs.server.wall += days * DAY
+    async function* again(): AsyncGenerator<number> {
+      for (const n of numbers(count)) yield await sleep(here.tab.clock, every).then(() => n)
+      await sleep(here.tab.clock, 1e7)
+    }
+    return { here, job: await tabs.until(here.queue.map('work', again(), { id: 'j' })) }
+  }
+
+  test('it waits while the iterator yields the stored inputs, but not for further ones', async () => {
+    const { job } = await resume(5, { every: 20_000 })
+    expect(await tabs.until(save(job), 120_000)).toEqual({ indexes: numbers(5) })
+  })
+
+  test.each([
+    ['some of the stored inputs', 3, 0],
+    ['nothing, for a job that has expired', 0, 8],
+  ])('it throws if the iterator has yielded %s, and its remedy works', async (_, count, days) => {
+    const { here, job } = await resume(count, { days })
+    const error = { code: 'Timeout', message: expect.stringContaining('queue.job') }
+    expect(await tabs.until(save(job), 120_000)).toMatchObject({ indexes: [], error })
+    const stored = (await tabs.until(here.queue.job('j'))) ?? expect.unreachable()
+    expect(await tabs.until(save(stored))).toEqual({ indexes: numbers(5) })
+  })
 })
