@@ -10,6 +10,18 @@ export const abortError = (signal: AbortSignal): KeeperError =>
     ? signal.reason
     : new KeeperError('Aborted', 'the wait was aborted', { cause: signal.reason })
 
+/** Yields the values of an endless stream, and ends without an error once the signal has aborted. */
+export async function* endingOnAbort<T>(
+  stream: AsyncIterable<T>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<T, void, undefined> {
+  try {
+    yield* stream
+  } catch (error) {
+    if (!signal?.aborted) throw error
+  }
+}
+
 const nodeEvents = Reflect.get(globalThis, 'process')?.getBuiltinModule?.('events')
 
 /** Listens to a signal that many calls may share. From the eleventh on, Node 20 would report a leak. */

@@ -1,6 +1,6 @@
 // Repeats a reading of reports whenever something that it has depended on changes: a znode of the
 // queue, or a part of its ReportBasis. While nothing changes, it reads nothing.
-import { unlessAborted } from '../client/abort.ts'
+import { endingOnAbort, unlessAborted } from '../client/abort.ts'
 import type { WatchNotice } from '../client/api.ts'
 import { forReads, pinSession } from '../client/retrying/across-sessions.ts'
 import { sessionIsOver } from '../client/retrying/retry.ts'
@@ -34,8 +34,14 @@ export interface Reading<T> {
   readonly signal: AbortSignal | undefined
 }
 
-/** Yields the result of the reading now and after changes, across sessions. */
-export async function* watchReading<T>(
+/** Yields the result of the reading now and after changes, until its signal aborts. */
+export const watchReading = <T>(
+  context: QueueContext,
+  paths: QueuePaths,
+  reading: Reading<T>,
+): AsyncGenerator<T, void, undefined> => endingOnAbort(inEachSession(context, paths, reading), reading.signal)
+
+async function* inEachSession<T>(
   context: QueueContext,
   paths: QueuePaths,
   reading: Reading<T>,
