@@ -184,7 +184,9 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
 
   fail(code: FailureCode, reason: string, cause?: unknown): void {
     if (this.#done) return
-    const { path } = this.#terms
+    // An application cannot tell what the library's own znodes mean, and they are not the cause.
+    const isHidden = code === 'SessionExpired' && this.#terms.path?.startsWith('/tk/')
+    const path = isHidden ? undefined : this.#terms.path
     const outcome = this.uncertain ? 'unknown' : 'not-applied'
     const message = path === undefined ? `${code}: ${reason}` : `${code}: ${path}: ${reason}`
     this.#settled()

@@ -114,6 +114,7 @@ export class Client implements ZnodeClient {
       plain: options.plain ?? false,
       offlineReads: options.offlineReads,
       watchesOffline: options.watchesOffline ?? false,
+      whyUnconnected: options.whyUnconnected,
       rewatch: (since, resumes) => this.#watches.rewatch(since, resumes),
       resumed: (all) => this.#watches.interrupted(all ? 'resumed' : 'resync', this.lastZxid),
       olderServer: options.onOlderServer,

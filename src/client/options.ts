@@ -76,6 +76,8 @@ export interface ClientOptions {
    * `lost`, and yields `resync` in each new session.
    */
   readonly watchesOffline?: boolean
+  /** Returns sentences on why there is no connection, for the errors of calls that waited for one. */
+  readonly whyUnconnected?: (() => string | undefined) | undefined
   /**
    * The implementation of authentication by key pair. Without it, `addKey` rejects. It is injected
    * because Web Workers use no key pairs, and should not load that code.

@@ -16,7 +16,7 @@ import type { MakeOfflineReads } from './offline-reads.ts'
 import { newerServer, OLDER_SERVER } from './other-version.ts'
 import { ReconnectTimer } from './reconnect-timer.ts'
 import { RequestNumbers } from './request-numbers.ts'
-import { sessionError } from './session-error.ts'
+import { sessionError, withWhy } from './session-error.ts'
 
 /** What a session needs from its client, and what it reports to it. */
 export interface SessionTerms {
@@ -49,6 +49,8 @@ export interface SessionTerms {
   readonly offlineReads: MakeOfflineReads | undefined
   /** See `ClientOptions.watchesOffline`. */
   readonly watchesOffline: boolean
+  /** See `ClientOptions.whyUnconnected`. */
+  readonly whyUnconnected: (() => string | undefined) | undefined
   /**
    * Returns the packets that restore all watches on a new connection. If `resumes` is true, they
    * also ask the server to replay the changes after `since`.
@@ -280,11 +282,12 @@ export class Session {
    * one timeout after the session has expired offline, so that a listing in progress can finish.
    */
   #endCall(call: PendingCall, code: FailureCode, reason: string): void {
-    const { clock, watchesOffline } = this.#terms
+    const { clock, watchesOffline, whyUnconnected } = this.#terms
+    const why = code === 'SessionExpired' ? whyUnconnected?.() : undefined
     const left = watchesOffline && call.isPlainRead ? this.#overSince + this.#timeout - clock.now() : 0
-    if (left <= 0) return call.fail(code, reason)
+    if (left <= 0) return call.fail(code, withWhy(reason, why))
     this.#offline?.add(call)
-    clock.after(Math.min(left, LAST_READ_MS), () => call.fail(code, reason))
+    clock.after(Math.min(left, LAST_READ_MS), () => call.fail(code, withWhy(reason, why)))
   }
 
   /** Passes the waiting reads to this page's own replica. */
@@ -298,7 +301,7 @@ export class Session {
    */
   #giveUp(call: PendingCall): void {
     if (this.#state !== 'connecting') return
-    call.fail('SessionExpired', 'no new session for a whole session timeout')
+    call.fail('SessionExpired', withWhy('no new session for a whole session timeout', this.#terms.whyUnconnected?.()))
     while (this.#waiting[0]?.done) this.#waiting.shift()
   }
 

@@ -11,6 +11,7 @@ import type { Clock } from './clock.ts'
 import { microtask } from './microtask.ts'
 import type { CallKind } from './owned-nodes.ts'
 import { scopeOf } from './scope.ts'
+import { withWhy } from './session-error.ts'
 import type { StopDetector } from './stop-detector.ts'
 
 export type { CallKind }
@@ -20,6 +21,8 @@ interface CurrentSession {
   stops(): Pick<StopDetector, 'latest' | 'survived'>
   /** See `StopDetector.isInDoubt`. False if no further session follows. */
   isInDoubt(): boolean
+  /** See `ClientOptions.whyUnconnected`. */
+  readonly whyUnconnected: (() => string | undefined) | undefined
 }
 
 interface WaitTerms {
@@ -100,7 +103,10 @@ export class WaitingCalls {
         else reject(error)
       }
       const abort = (): void => settle(abortError(signal as AbortSignal))
-      const giveUp = (): void => settle(new KeeperError('SessionExpired', 'no connection for a whole session timeout'))
+      const giveUp = (): void => {
+        const message = withWhy('no connection for a whole session timeout', this.#session.whyUnconnected?.())
+        settle(new KeeperError('SessionExpired', message))
+      }
       const refusal = (): KeeperError | null => refusalOfWrite(client, kind)
       const start = (): void => settle(client === this.#session.client() ? null : refusal())
       const carryOver = (): void => {

@@ -17,6 +17,7 @@ async function suspended() {
     clock,
     random: () => 0.5,
     sessionTimeout: 6000,
+    whyUnconnected: () => 'The server is away.',
     offlineReads: offlineReadsFrom(async (packets) => {
       asked.push(packets.length)
       return packets.map((packet) => server.server.answerOffline(packet))
@@ -106,6 +107,17 @@ test('waiting calls end at the deadline or on abort with a typed error; the stat
   ])
   expect(changes.at(-1)).toMatchObject({ state: 'lost', reason: 'no connection for a whole session timeout' })
   expect(await codeOf(client.getData('/a'))).toBe('SessionExpired not-applied')
+})
+
+test('a write that waits in vain names what is missing, and no znode of the library', async () => {
+  const { clock, client } = await suspended()
+  const errors = Promise.all(['/a', '/tk/job-writers/q'].map((path) => client.create(path).catch((error) => error)))
+  await clock.advance(6000)
+  const reason = 'no connection for a whole session timeout. The server is away.'
+  expect(await errors).toMatchObject([
+    { path: '/a', message: `SessionExpired: /a: ${reason}` },
+    { path: undefined, message: `SessionExpired: ${reason}` },
+  ])
 })
 
 test('a tree that is older than what this session has read answers nothing', async () => {

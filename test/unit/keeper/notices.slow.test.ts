@@ -44,6 +44,16 @@ test('notices show device names as plain text, and unnamed replicas by number', 
     ])
 })
 
+test('the latest notice of a wait explains the missing connection until the wait is over', () => {
+  notices.say({ code: 'Starting', message: 'It starts.' })
+  notices.say({ code: 'NoQuorum', message: 'The server is away.' })
+  notices.say({ code: 'Over', ends: 'NotKept', message: 'It stores again.' })
+  say('A link has failed.')
+  expect(notices.whyUnconnected()).toBe('The server is away.')
+  notices.connected()
+  expect(notices.whyUnconnected()).toBeUndefined()
+})
+
 test('a notice is emitted without names if they cannot be read', async () => {
   const client = { exists: () => new Promise(() => undefined) } as unknown as ZnodeClient
   notices.client = () => client
