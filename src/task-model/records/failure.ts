@@ -6,7 +6,7 @@ import { isPlainJson } from '../values/value-text.ts'
 import { type Fields, malformed } from './fields.ts'
 import type { TaskFailure } from './task-record.ts'
 
-const NAME_MAX = 200
+export const NAME_MAX = 200
 const MESSAGE_MAX = 2000
 /**
  * Character limit for a failure including its causes and inner errors. The limit is needed because
@@ -72,12 +72,18 @@ function plainFields(error: object, max: number): Record<string, unknown> | null
   return fields.length === 0 ? null : Object.fromEntries(fields)
 }
 
-/** Adds the name of the first File that is this input, or one of its fields. */
-export function withFileOf(input: unknown, failure: TaskFailure): TaskFailure {
+/** Returns the name of the first File that is this input, or one of its fields. */
+export function fileNameOf(input: unknown): string | undefined {
   const isRecord = isObject(input) && !ArrayBuffer.isView(input)
   const fields = isRecord ? Object.keys(input).map((key) => read(input, key)) : []
   const file = [input, ...fields].find((one): one is File => tagOf(one) === 'File')
-  return file === undefined ? failure : { ...failure, file: file.name.slice(0, NAME_MAX).toWellFormed() }
+  return file?.name.slice(0, NAME_MAX).toWellFormed()
+}
+
+/** Adds the name of the input's File, if it has one. */
+export function withFileOf(input: unknown, failure: TaskFailure): TaskFailure {
+  const file = fileNameOf(input)
+  return file === undefined ? failure : { ...failure, file }
 }
 
 /** True if the error rules out any retry. */
