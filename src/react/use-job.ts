@@ -11,7 +11,8 @@ export interface UseJobOptions extends JobStoreOptions {}
  * Returns the progress and the results of a job, whichever page starts it. The hook follows the id
  * for as long as it is mounted: before the job exists, and when it is retried, resumed or deleted.
  * While `queue` or `id` is null, it stays pending. Once all items have ended, `error` is the first
- * failure.
+ * failure. While a failed task stops the job's ordered group, `error` names that task and the
+ * remedy.
  */
 export function useJob<M extends TaskMap<M>>(
   queue: TaskQueue<M> | null,

@@ -26,7 +26,7 @@ export interface JobStatus<Out> extends Standing {
 export interface JobStoreOptions {
   /**
    * With false, no results are downloaded, as for a progress bar. `results` then stays empty,
-   * and failures show only in `progress`.
+   * and failures show only in `progress`, unless one stops the job's ordered group.
    *
    * @defaultValue true
    */
@@ -62,6 +62,10 @@ class JobView<Out> {
     this.shown = shown
     this.#show = show
     this.#signal = signal
+  }
+
+  get hasOpenItems(): boolean {
+    return (this.#progress?.open ?? 0) > 0
   }
 
   /** Resolves when the job has ended. */
@@ -144,17 +148,20 @@ export function followJob<Out>(queue: string, results: boolean): Follower<JobSta
     const find = () => acrossSessions(keeper, signal, () => jobs.job<Out>(id))
     const stored = await jobs.storedJobId(id)
     let deletions = 0
+    let view: JobView<Out> | undefined
     const concerns = (path: string, type: string): boolean => {
       const name = path.slice(path.lastIndexOf('/') + 1)
       if (type === 'NodeDeleted' && name === stored) deletions += 1
       // The queue's own node lists the paused jobs.
       if (path === `${QUEUES}/${queue}`) return true
+      // A task that stops the job's group loses its dead letter when it is retried or deleted.
+      if (type === 'NodeDeleted' && path === `${QUEUES}/${queue}/x/${name}` && view?.hasOpenItems) return true
       return name === stored || name.startsWith(`${stored}:`) || name === `${queue}~${stored}`
     }
     const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)
     let shown = 0
     while (!signal.aborted) {
-      const view = new JobView(show, signal, shown)
+      view = new JobView(show, signal, shown)
       // After a deletion or a gap, the id may name another job.
       const generation = deletions + changes.gaps
       const isSameJob = (): boolean => generation === deletions + changes.gaps
@@ -182,7 +189,8 @@ export function followJob<Out>(queue: string, results: boolean): Follower<JobSta
 /**
  * Returns a store of a job's progress and results, whichever page starts the job. The store follows
  * the id: before the job exists, and when it is retried, resumed or deleted. If `id` is null, it
- * stays pending. Once all items have ended, `error` is the first failure.
+ * stays pending. Once all items have ended, `error` is the first failure. While a failed task stops
+ * the job's ordered group, `error` names that task and the remedy.
  *
  * @throws `BadArguments` if `keeper`, `queue` or an option is invalid.
  */
