@@ -1,5 +1,5 @@
 // A manual retry respects the task's dependencies and its ordered group.
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { AddOptions, TaskHandle } from '../../../src/task-model/task-types.ts'
 import { type FilePage, FileQueueTabs } from './file-queue-tabs.ts'
 
@@ -88,6 +88,25 @@ describe('dependencies', () => {
     expect(await retried(ship)).toBe('ship')
   })
 
+  test('deleting a dependency does not report the failure of its dependent again', async () => {
+    refused.add('charge')
+    const kinds: string[] = []
+    const stop = new AbortController()
+    const listen = async (): Promise<void> => {
+      for await (const event of here.queue.events({ signal: stop.signal }))
+        if ('id' in event && event.id === 'ship') kinds.push(event.kind)
+    }
+    const listening = listen().catch(() => undefined)
+    const [pack, charge] = [await add('pack'), await add('charge', { delay: 500 })]
+    await endOf(await add('ship', { after: [pack, charge] }))
+    await tabs.pass(500)
+    await tabs.until(pack.delete())
+    await tabs.pass(500)
+    stop.abort()
+    await tabs.until(listening)
+    expect(kinds).toEqual(['waiting', 'failed'])
+  })
+
   test.each(['handle', 'id'])('a retry fails again if a job in its after, given by %s, was deleted', async (by) => {
     refused.add('page')
     const job = await tabs.until(here.queue.map('run', ['page'], { id: 'pages' }))
@@ -168,6 +187,27 @@ describe('ordered groups', () => {
     expect(await endOf(job)).toEqual(['one', 'two'])
   })
 
+  test('a job over a stopped job is incomplete, until map is called again', async () => {
+    const draft = await add('draft', { group })
+    const first = await tabs.until(here.queue.map('run', ['one', 'two'], { id: 'edits', group }))
+    const chain = () => tabs.until(here.queue.map('run', first, { id: 'copies' }))
+    expect(await tabs.errorOf((await chain()).result())).toMatchObject({ cause: { code: 'GroupStopped' } })
+    await tabs.until(draft.delete())
+    expect(await endOf(await chain())).toMatchObject([{ value: 'one' }, { value: 'two' }])
+  })
+
+  test('a wait sends no requests while nothing changes, although another group has stopped', async () => {
+    await endOf(await add('draft', { group }))
+    const later = (await add('later', { delay: 200_000 })).result()
+    await tabs.pass(20_000, 500)
+    const reads = (['getData', 'getChildren', 'exists', 'multi'] as const).map((name) =>
+      vi.spyOn(here.tab.client, name),
+    )
+    await tabs.pass(60_000, 500)
+    expect(reads.flatMap(({ mock }) => mock.calls)).toEqual([])
+    expect(await tabs.until(later, 200_000)).toBe('later')
+  })
+
   test('the loop of addAll yields the results of other groups before it throws', async () => {
     await add('draft', { group })
     const entry = (input: string, options: AddOptions) => ({ name: 'run', input, options })
@@ -176,16 +216,26 @@ describe('ordered groups', () => {
     expect(await tabs.codeOf(batch.result())).toBe('GroupStopped')
   })
 
-  test('a failed draft is not retried after a newer task with its key', async () => {
-    const dedup = { key: 'text' }
-    const draft = await add('draft', { group, dedup })
-    await endOf(draft)
-    expect(await endOf(await add('final', { group, dedup }))).toBe('final')
-    refused.clear()
-    expect(await tabs.errorOf(draft.retry())).toMatchObject({
-      code: 'NodeExists',
-      message: expect.stringContaining('newer task final'),
-    })
-    expect([await tabs.until(here.queue.retryDeadLetters()), runs]).toEqual([0, ['draft', 'final']])
-  })
+  test.each(['none', 'deleted', 'collected'])(
+    'a failed draft is not retried after a newer one (third: %s)',
+    async (how) => {
+      const dedup = { key: 'text' }
+      const draft = await add('draft', { group, dedup })
+      await endOf(draft)
+      expect(await endOf(await add('final', { group, dedup }))).toBe('final')
+      if (how !== 'none') {
+        // The key's znode goes with the last task that has taken it.
+        const third = await add('third', { group, dedup, delay: 1e6 })
+        await tabs.until<unknown>(how === 'deleted' ? third.delete() : third.cancel())
+        await tabs.until(here.queue.configure({ keep: 0 }))
+        await passRetention()
+      }
+      refused.clear()
+      expect(await tabs.errorOf(draft.retry())).toMatchObject({
+        code: 'NodeExists',
+        message: expect.stringContaining('newer task final'),
+      })
+      expect([await tabs.until(here.queue.retryDeadLetters()), runs]).toEqual([0, ['draft', 'final']])
+    },
+  )
 })
