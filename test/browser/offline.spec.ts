@@ -85,9 +85,10 @@ test('a device opens without its server, reads in two tabs, and catches up', asy
     `const queue = keeper.queue('notes')
     console.log(await (await queue.handle('save', 'note').input()).text())
     const calls = [keeper.getData('/own'), queue.add('late', 1), queue.add('late', new Blob(['x'])), queue.map('late', [1])]
-    for (const { reason } of await Promise.allSettled(calls)) console.log(reason?.code)`,
+    for (const { reason } of await Promise.allSettled(calls)) console.log(reason?.code, reason?.message)`,
   )
-  expect(refused).toEqual(['attachment', ...Array(4).fill('SessionExpired')])
+  const namesServer = expect.stringMatching(/^SessionExpired (?!.*\/tk\/).*signaling server \S*127\.0\.0\.1:\d+/)
+  expect(refused).toEqual(['attachment', ...Array(4).fill(namesServer)])
   expect(await first.evaluate(() => window.keeper.notices.map(({ code }) => code))).toContain('NoQuorum')
 
   await server.start()
