@@ -52,16 +52,13 @@ export async function planShare(context: QueueContext, paths: QueuePaths, task: 
       const error = node && (await differenceFrom(context.client, paths, task, node))
       return { ops: [], outcome: error === null ? { id: plan.join } : { error } }
     }
+    if (node !== null) {
+      const error = await refusalOf(context.client, paths, task, node)
+      return { ops: [check(id)], outcome: error === null ? { id } : { error } }
+    }
     if (missing !== undefined) throw noDependency(missing)
-    const checks = record.after.map(check)
-    if (node === null)
-      return {
-        ops: [...checks, submit(paths, id, encodeRecord(plan.record)), ...plan.ops],
-        outcome: { id },
-        adds: task,
-      }
-    const error = await refusalOf(context.client, paths, task, node)
-    return { ops: [...checks, check(id)], outcome: error === null ? { id } : { error } }
+    const ops = [...record.after.map(check), submit(paths, id, encodeRecord(plan.record)), ...plan.ops]
+    return { ops, outcome: { id }, adds: task }
   } catch (error) {
     return { ops: [], outcome: { error } }
   }

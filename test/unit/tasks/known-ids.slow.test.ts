@@ -1,6 +1,7 @@
 // An id names one call: the same call resumes, and any other is refused.
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { digestOfValue } from '../../../src/task-client/jobs/input-digest.ts'
 import type { Job, MapOptions } from '../../../src/task-client/jobs/job-types.ts'
 import type { AddOptions, AnyTasks, TaskContext } from '../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'
@@ -74,6 +75,9 @@ const PAIRS: [string, (isOther: boolean) => unknown][] = [
   ['a Date and its text', (isOther) => (isOther ? new Date(5).toJSON() : new Date(5))],
   ['a Map and an object', (isOther) => (isOther ? new Map([['a', 1]]) : { a: 1 })],
   ['a bigint and a number', (isOther) => (isOther ? 1n : 1)],
+  ['a payer and a payee', (isOther) => (isOther ? { bob: ['ann'] } : { ann: ['bob'] })],
+  ['lists that repeat their beginning', (isOther) => (isOther ? [2, [2]] : [1, [1]])],
+  ['the signs of two samples', (isOther) => new Float32Array(isOther ? [-1, -1.0078125] : [1, 1])],
 ]
 
 test.each(PAIRS)('add, map and shared tell apart %s', async (_, make) => {
@@ -85,6 +89,17 @@ test.each(PAIRS)('add, map and shared tell apart %s', async (_, make) => {
   await resultOf(add(make(false)))
   await resultOf(map([make(false)], { shared: make(false) }))
   expect(runs).toBe(2)
+})
+
+// Stored tasks and jobs have these digests, so a change would refuse their calls.
+test('the full digest of a value never changes', () => {
+  const value = [null, 'a', -0, 1n, new Date(5), /a/i, { a: [1] }, new Map([[1, new Set([2])]]), new Error('a')]
+  expect([digestOfValue(value), digestOfValue(Uint8Array.from(numbers(7)))]).toMatchInlineSnapshot(`
+    [
+      944007405,
+      -1523476145,
+    ]
+  `)
 })
 
 describe('add', () => {
@@ -141,6 +156,20 @@ describe('add', () => {
     for (const after of [[other], [job, other], []]) await expect(combine(after)).rejects.toMatchObject(differs)
     await tabs.until(job.delete())
     await expect(combine([await map(['good', 'night'])])).rejects.toThrow('its dependency j was replaced')
+  })
+
+  test.each(['', 'line'])('a call in the group "%s" resumes after its dependency was deleted', async (group) => {
+    await tabs.until(here.queue.configure({ groups: { line: { ordered: true } } }))
+    const base = await add(0, { id: 'base' })
+    const options = (id: string): AddOptions => ({ id, after: ['base'], ...(group === '' ? {} : { group }) })
+    const addAll = (ids: readonly string[], input = 1) =>
+      tabs.until(here.queue.addAll(ids.map((id) => ({ name: 'run', input, options: options(id) }))))
+    await resultOf(addAll(['t', 'u']))
+    await tabs.until(base.delete())
+    expect(await resultOf(addAll(['t', 'u']))).toEqual([1, 1])
+    await expect(addAll(['t', 'u'], 2)).rejects.toMatchObject(otherTask('input'))
+    await expect(addAll(['t', 'new'])).rejects.toMatchObject({ code: 'NoNode', path: 'after' })
+    expect(runs).toBe(3)
   })
 
   test('a job that has overwritten an expired one is a replaced dependency', async () => {
@@ -216,6 +245,21 @@ describe('map', () => {
     await map(endless(), {}, await tabs.page())
     const job = await map(make([0, 1, 2, -1, 4]))
     expect(await read(job.results())).toMatchObject([[0, 1, 2], otherJob('inputs')])
+  })
+
+  test.each([
+    ['a collection', (inputs: number[]): Inputs => inputs],
+    ['an iterator', (inputs: number[]): Inputs => inputs.values()],
+  ])('%s is refused if the page that adds ends the job with fewer inputs', async (_, make) => {
+    async function* endingLate(): AsyncGenerator<unknown> {
+      yield* numbers(3)
+      await sleep(5000)
+    }
+    await map(endingLate(), {}, await tabs.page())
+    const job = await map(make(numbers(4)))
+    const result = job.result().catch((error: unknown) => error)
+    expect(await read(job.results({ ordered: true }))).toMatchObject([[0, 1, 2], otherJob('inputs')])
+    expect(await tabs.until(result)).toMatchObject(otherJob('inputs'))
   })
 
   test('a page that has slept gets no result for the other inputs that were added meanwhile', async () => {
