@@ -222,6 +222,17 @@ test('an import whose unreadable item was deleted is resumed', async () => {
   expect(booked).toEqual([1, 3, 4])
 })
 
+test('a first file that has become unreadable does not start an import again', async () => {
+  const gone = photo('a')
+  Object.assign(gone, { arrayBuffer: () => Promise.reject(new DOMException('gone', 'NotFoundError')) })
+  await serve()
+  await interrupt([photo('a'), 'paid'])
+  await expect(map([gone, 'paid', 'next'])).rejects.toThrow('cannot be read, and may differ')
+  await tabs.until((await map([photo('a'), 'paid', 'next'])).added)
+  await tabs.pass(1000)
+  expect(booked.filter((row) => typeof row === 'string')).toEqual(['paid', 'next'])
+})
+
 test('an import that 0.6 has begun goes with its keepFor, since nothing could be compared', async () => {
   await reopen('0.6', 'begun-import')
   await serve()

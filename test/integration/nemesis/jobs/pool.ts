@@ -179,8 +179,9 @@ export class Pool {
     const answer = await tab.life.within(tab.page.run(program)).catch(String)
     this.log(`${tab.name} ${call.slice(0, 60)} ${typeof answer === 'string' ? answer : 'has returned'}`)
     if (typeof answer !== 'string') return answer as { value: Value<N> }
-    if (tab.device.blobLosses > blobLosses && /^(BadArguments: .* cannot be read|Unreadable: )/.test(answer))
-      return null
+    // A repeated `map` reads its files to compare them, and is refused if it cannot.
+    const isUnreadable = /^((BadArguments|NodeExists): .* cannot be read|Unreadable: )/.test(answer)
+    if (tab.device.blobLosses > blobLosses && isUnreadable) return null
     if (this.#noteOtherVersion(tab, answer)) return null
     const isAfterKill = performance.now() - (tab.device.networkKilledAt ?? -Infinity) < CRASH_FOLLOWS_WITHIN
     if (!tab.life.isOver && isAfterKill && answer.includes('process has crashed'))
