@@ -82,9 +82,9 @@ const NO_WORKER: WorkerStatus = Object.freeze({ worker: null, isPending: true, e
 
 /**
  * Runs tasks of the queue while the component is mounted, as `queue.worker` does. On unmount,
- * running tasks return to the queue. New handler functions, or a new instance of a class, take
- * effect without a restart; other names or options restart the worker. Pass a queue instead of its
- * name to apply its types and schemas. While `queue` is null, the hook runs nothing.
+ * running tasks return to the queue. New handler functions, a new instance of a class, or a new
+ * `onError` take effect without a restart; other names or options restart the worker. Pass a queue
+ * instead of its name to apply its types and schemas. While `queue` is null, the hook runs nothing.
  */
 export function useWorker<M extends TaskMap<M> = AnyTasks>(
   queue: string | TaskQueue<M> | null,
@@ -93,14 +93,19 @@ export function useWorker<M extends TaskMap<M> = AnyTasks>(
 ): WorkerStatus {
   refuseSignal(options)
   const stable = useHandlers(handlers)
+  const latest = useLatest(options)
   return useFollowed(
     useOwnSources(),
     [stable.key, optionKey(options), typeof queue],
     nameOf(queue),
     NO_WORKER,
     async (keeper, _, show, signal) => {
+      const callLatest: WorkerOptions['onError'] = (error, attempt) => latest.current.onError?.(error, attempt)
+      // The queue refuses a value that is not a function.
+      const onError =
+        options.onError === undefined || typeof options.onError === 'function' ? callLatest : options.onError
       const worker = await acrossSessions(keeper, signal, () =>
-        queueOf(keeper, queue).worker(stable.handlers, { ...options, signal }),
+        queueOf(keeper, queue).worker(stable.handlers, { ...options, onError, signal }),
       )
       show({ worker, isPending: false })
       await worker.ended.finally(() => show({ worker: null }))

@@ -83,6 +83,13 @@ export interface AddOptions {
    */
   readonly id?: string
   /**
+   * A value that describes the task, such as a label for a list or a `traceparent`. The task's
+   * reports have it, also after its end, and so does `context.meta`, except at a guest. It is copied
+   * like an input. A call that joins an existing task, by `id` or by `dedup`, does not change it.
+   * More than 4,096 bytes are refused with `TooLarge`, and a file with `BadArguments`.
+   */
+  readonly meta?: unknown
+  /**
    * An integer. Tasks with lower numbers run first, and tasks with equal numbers run in the order
    * in which they were added. With `group`, the priority only applies within the group.
    *
@@ -306,6 +313,8 @@ export interface TaskReport {
   readonly name: string
   /** The task's group, or null if it has none. */
   readonly group: string | null
+  /** The option {@link AddOptions.meta}. Undefined if the task has none, as for a job's items. */
+  readonly meta: unknown
   /**
    * When the task was stored, in milliseconds since 1970 by the leader's clock. To sort tasks, use
    * `order: 'added'`, which depends on no clock.
@@ -503,6 +512,19 @@ export interface SetupOptions {
   readonly timeout?: number
 }
 
+/**
+ * What {@link TaskContext.after} has in place of a job's array if the job did not succeed, and the
+ * task has `onDepFail: 'run'`. It is the job's error, with the results of the items that are done.
+ * Tell it from the array with `Array.isArray`: in a Web Worker or child process, it is a plain Error.
+ */
+export interface PartialResults<Out = unknown> extends Error {
+  /**
+   * The results in the order of the job's inputs, with undefined for each item that has none. It is
+   * empty if the job was deleted.
+   */
+  readonly results: readonly (Out | undefined)[]
+}
+
 /** The second argument of a handler: information about the run, and ways to report on it. */
 export interface TaskContext<Shared = SharedOf<TaskType>> {
   /**
@@ -513,6 +535,11 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
   readonly id: string
   /** The number of this attempt, from 0. */
   readonly attempt: number
+  /**
+   * A copy of the option {@link AddOptions.meta}. It is undefined at a guest, because it may be
+   * private, and for an item of a job, which has `shared` instead.
+   */
+  readonly meta: unknown
   /**
    * The id of the worker that is running the task: the same as `TaskWorker.id`, and as `worker` in
    * the task's report. At a guest it is always `'guest'`.
@@ -557,7 +584,8 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
   /**
    * Resolves with the results of the task's dependencies, in the order of the option `after`. The
    * result of a job is the array of its items' results. With `onDepFail: 'run'`, a dependency
-   * without a result is represented by its error.
+   * without a result is represented by its error. A job's error has the results of the items that
+   * are done: see {@link PartialResults}.
    *
    * If a dependency was retried meanwhile, or its result is only on an absent device, the task
    * returns to the queue without using a retry. `signal` then aborts, and the handler starts again
@@ -607,6 +635,12 @@ export type Handler<In, Out, Shared = SharedOf<TaskType>> = (
 /** The handlers of a worker, by the names of their tasks. */
 export type Handlers<M extends TaskMap<M>> = {
   readonly [K in keyof M]?: Handler<M[K]['in'], M[K]['out'], SharedOf<M[K]>>
+}
+
+/** The attempt that {@link WorkerOptions.onError} reports, with the fields of its context. */
+export interface FailedAttempt extends Pick<TaskContext, 'id' | 'index' | 'attempt' | 'meta'> {
+  /** The task's name. */
+  readonly name: string
 }
 
 /** The options of {@link TaskQueue.worker}. */
@@ -673,6 +707,17 @@ export interface WorkerOptions {
    * @defaultValue false
    */
   readonly keepAwake?: boolean
+  /**
+   * Called in this page once for each attempt that fails at this worker, whether or not a retry
+   * follows, and before the failure is stored. An attempt fails if its handler throws, exceeds its
+   * `timeout`, or returns a result that cannot be stored. It is not called for a task that is
+   * cancelled or requeued, as by `RetryAfter`.
+   *
+   * `error` is what the handler threw. From a Web Worker or child process, it is an Error with the
+   * same name, message, stack and cause. The worker does not await this function, and only logs a
+   * warning if it throws or rejects.
+   */
+  readonly onError?: (error: unknown, attempt: FailedAttempt) => unknown
   /** Closes the worker immediately when it aborts. Running tasks are returned to the queue. */
   readonly signal?: AbortSignal
 }

@@ -109,6 +109,20 @@ test.each([
   await page.unmount()
 })
 
+test('useWorker calls the latest onError without a restart', async () => {
+  const calls: string[] = []
+  const handlers = { send: () => Promise.reject(new Error('no')) }
+  const optionsOf = (token: string) => ({ onError: () => calls.push(token) })
+  const page = await stage.show(keeper, (token: string) => useWorker('q', handlers, optionsOf(token)).worker, 'old')
+  const worker = page.now
+  await page.rerender('new')
+  await stage.until(keeper.queue('q').add('send', null))
+  await stage.pass(1000)
+  expect(calls).toEqual(['new'])
+  expect(page.now).toBe(worker)
+  await page.unmount()
+})
+
 test('useBatch stays complete when retention deletes its tasks', async () => {
   const queue = keeper.queue('q')
   await stage.until(queue.configure({ keep: 0 }))

@@ -6,7 +6,7 @@ import type { FromPool, ToPool } from '../../../src/task-worker/pool-message.ts'
 import { serveTasks } from '../../../src/task-worker/serve-tasks.ts'
 import { captureWarnings } from '../../fixtures/warnings.ts'
 
-afterEach(() => vi.unstubAllGlobals())
+afterEach(() => vi.unstubAllGlobals().unstubAllEnvs())
 
 /** This thread as a Web Worker: its messages, and a function that sends it one. */
 function scope(): { readonly said: FromPool[]; readonly tell: (order: ToPool) => Promise<void> } {
@@ -164,4 +164,25 @@ test('a Web Worker that closes itself notifies its page', () => {
   globalThis.close()
   expect(said).toMatchObject([{ kind: 'ready' }, { kind: 'closes' }])
   expect(close).toHaveBeenCalledOnce()
+})
+
+test('in Node, a module of handlers can be imported, with a warning outside a test', () => {
+  const warn = captureWarnings()
+  vi.stubEnv('NODE_ENV', 'test')
+  serveTasks({ work: () => 1 })
+  expect(() => serveTasks({ work: 1 } as never)).toThrow(/^handlers must be functions/)
+  expect(warn).not.toHaveBeenCalled()
+  vi.stubEnv('NODE_ENV', undefined)
+  serveTasks({ work: () => 1 })
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('tabkeeper work'))
+})
+
+test('a window serves no tasks, but a Web Worker that defines a document does', () => {
+  const { said } = scope()
+  vi.stubGlobal('document', {})
+  serveTasks({ work: () => 1 })
+  expect(said).toEqual([])
+  vi.stubGlobal('WorkerGlobalScope', class {})
+  serveTasks({ work: () => 1 })
+  expect(said).toMatchObject([{ kind: 'ready' }])
 })

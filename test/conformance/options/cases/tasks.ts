@@ -227,6 +227,16 @@ function ofItems(call: string, submit: Submit): Case[] {
   ]
 }
 
+const describing =
+  (submit: Submit): Scene =>
+  async (world, options) => {
+    const { queue } = await world.open()
+    await queue.worker({ run: (_, { meta }) => world.trace.set('meta in the context', meta) })
+    await submit(world, queue, { label: 'subject' }, options)
+    await world.until(1000)
+    world.trace.set('meta in the report', (await collect(queue.tasks()))[0]?.meta)
+  }
+
 /** The options that a schedule accepts too. */
 function ofScheduledTasks(call: string, submit: Submit): Case[] {
   const { quick, slow, failing, unserved, spreading } = scenesOf(submit)
@@ -237,6 +247,7 @@ function ofScheduledTasks(call: string, submit: Submit): Case[] {
     ...vary(call, { quick }, { expires: [5500, 3000], timeout: [500, 2000] }, { base: { delay: 5000 } }),
     ...vary(call, { failing }, { expires: [7500] }, { base: { retry: 3, delay: 3000 } }),
     ...vary(call, { spreading }, { affinity: ['model'] }),
+    ...vary(call, { describing: describing(submit) }, { meta: [{ title: 'Report' }] }),
   ]
 }
 

@@ -9,6 +9,7 @@ import {
   handlers,
   LISTENER,
   LONG,
+  Made,
   MINUTE,
   numbers,
   type Scene,
@@ -155,6 +156,18 @@ const throwing: Scene = async (world, { error, message }) => {
   await timed(world, 'the result', () => task.result())
 }
 
+const ERROR_LISTENER = new Made('a listener', (world) => (error: Error, attempt: unknown) => {
+  world.mark('the listener')
+  world.trace.append('calls of the listener', [error.message, attempt])
+})
+
+const failing: Scene = async (world, options) => {
+  const { queue } = await world.open()
+  await queue.worker({ run: () => Promise.reject(new Error(`${OWN}no`)) }, options)
+  const task = await queue.add('run', 0, { id: 'task', retry: 1 })
+  await timed(world, 'the result', () => task.result())
+}
+
 const call = 'TaskQueue.worker'
 
 export const WORKERS: readonly Case[] = [
@@ -173,6 +186,7 @@ export const WORKERS: readonly Case[] = [
   ...vary(call, { offline }, { whileOnline: [true, false] }),
   ...vary(call, { straggling: straggling('slow'), helping: straggling('idle') }, { speculative: [true, false] }),
   ...vary(call, { renewing: renewing('add', 7), renewingInJob: renewing('map', 40) }, { renewAfter: [3, 1, 25] }),
+  ...vary(call, { failing }, { onError: [ERROR_LISTENER] }),
   ...vary(call, { lasting: renewing('map', 1100) }),
   ...vary(call, { loading: loading(5000) }, { loadTimeout: [4000, 6000] }),
   ...vary(call, { loadingLong: loading(20 * MINUTE) }),

@@ -22,7 +22,7 @@ const inJest = (code: string): string =>
 /** The examples of the guide by the names of their files, which their first lines give. */
 export function guideExamples(): ReadonlyMap<string, string> {
   const examples = new Map<string, string>()
-  for (const code of blocksOf(TEST, 'docs/reference/testing.md', 3)) {
+  for (const code of blocksOf(TEST, 'docs/reference/testing.md', 6)) {
     const name = /^\/\/ (\S+)\n/.exec(code)?.[1]
     if (name === undefined) throw new Error(`The first line of an example does not name its file:\n${code}`)
     examples.set(name, code)

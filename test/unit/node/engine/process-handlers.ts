@@ -18,6 +18,7 @@ serveTasks({
     })
     return process.pid
   },
+  meta: (_, context): unknown => context.meta,
   async write(n: number, context): Promise<Blob> {
     if (n === 30) throw new Error('invalid dimensions')
     const path = tempPath(context)
