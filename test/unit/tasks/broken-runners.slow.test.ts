@@ -67,6 +67,12 @@ describe.each([
     expect(runners).toEqual([['a', 'bad'], ['bad'], ['b', 'poison'], ['c']])
   })
 
+  test("the load of a new runner does not count towards the next task's timeout", async () => {
+    const handler = (input: unknown): unknown => (input === 'bad' ? Promise.reject(new Error('HTTP 500')) : input)
+    await tabs.work(place, () => ({ work: handler }), { loadTime: 4000 })
+    expect(await run(['a', 'bad', 'b'], { timeout: 500 })).toEqual(['done 0', failed, 'done 0'])
+  })
+
   test('the items of a batch that follow a bad one run in a new runner', async () => {
     await work(place)
     const inputs = numbers(60).map((n) => (n === 40 ? 'poison' : n))
