@@ -26,6 +26,8 @@ function jobOf({ name, tier, command, runner, lane, needs = [] }: Stage): string
     // The nightly seeds take three of the six hours that GitHub allows a job.
     return tier === 'nightly' && !command.includes('--profile') ? 'exploration' : 'simulation'
   }
+  // Vitest limits the time to start a worker, and the other unit tests would leave it no idle core.
+  if (runner === 'vitest' && lane === 'background') return 'simulation'
   if (runner === 'vitest' || lane === 'all-cores' || name === 'knip') return 'unit'
   return 'integration'
 }

@@ -45,6 +45,13 @@ test.each(['ci', 'nightly'] as const)("the workflow's jobs run each stage of %s 
   expect(run.sort()).toEqual(names(tier, []).sort())
 })
 
+test('in the workflow, Vitest never starts in the background of a stage that takes all cores', () => {
+  const jobs = jobsOf('ci').map(({ stages }) => selectStages('ci', stages.split(' ')))
+  const waitsForIdleTime = ({ runner, lane }: Stage): boolean => runner === 'vitest' && lane === 'background'
+  const neighbours = jobs.filter((stages) => stages.some(waitsForIdleTime)).flat()
+  expect(new Set(neighbours.map(({ lane }) => lane))).toEqual(new Set(['background']))
+})
+
 test('each job of CI installs only what its stages need', () => {
   expect(Object.fromEntries(jobsOf('ci').map(({ name, groups }) => [name, groups]))).toEqual({
     unit: 'npm poppler systemd unshare',
