@@ -9,7 +9,7 @@ import { refuse } from '../../client/arguments.ts'
 const ABBREVIATION = /^(?!UTC|UCT|GMT|[CEMW]ET|HST|PRC|RO[CK])[a-z]{3}$/i
 /** Matches a date without a leading year or a month's name, which has its numbers in any order. */
 const UNORDERED_DATE =
-  /^(?!\d{4}\D|.*\b(jan|feb|ma[ry]|apr|ju[nl]|aug|sep|oct|nov|dec))(?=.*:).*\d+[./ -]+\d+[./ -]+\d/i
+  /^(?!\d{4}\D|.*\b(jan|feb|ma[ry]|apr|ju[nl]|aug|sep|oct|nov|dec))(?=.*:).*\d+[.,/ -]+\d+[.,/ -]+\d/i
 /** Matches a date with the abbreviation of a zone, which the parser would combine with `tz`. */
 const ZONED_DATE = /:.*\b(UTC?|GMT|[ECMP][SD]T)\b/i
 

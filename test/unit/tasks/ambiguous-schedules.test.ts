@@ -26,6 +26,7 @@ test.each<[string, ScheduleTimes]>([
   ['cron', { cron: '01/02/2099 09:00' }],
   ['cron', { cron: '09:00 1/2/2099' }],
   ['cron', { cron: '1 2 2099 09:00' }],
+  ['cron', { cron: '1,2,2099 09:00' }],
   ['cron', { cron: '01-02-49 09:00' }],
   ['cron', { cron: '2099-02-01 09:00 CST' }],
 ])('an ambiguous %s is refused: %j', async (path, times) => {
