@@ -2,8 +2,8 @@ import { swallow } from '../base/debug.ts'
 import type { Clock } from '../client/clock.ts'
 import { RunEndedError } from '../task-model/task-error.ts'
 import { fromJsonPart } from '../task-model/values/value.ts'
-import type { CallContext } from './executor.ts'
 import { checkpointPart, progressPart } from './reported-values.ts'
+import type { CallContext } from './runners/executor.ts'
 
 /** What a long item passes to `progress` or `saveCheckpoint` of its batch's context. */
 export interface ItemReport {

@@ -2,7 +2,7 @@
 import { hasCode } from '../base/errors.ts'
 import { warnOnce } from '../client/known-options.ts'
 import { toJsonPart } from '../task-model/values/value.ts'
-import { PROGRESS_DROPPED } from './pool-message.ts'
+import { PROGRESS_DROPPED } from './runners/pool-message.ts'
 
 const PROGRESS_BYTES: number = 4 * 1024
 const CHECKPOINT_BYTES: number = 16 * 1024

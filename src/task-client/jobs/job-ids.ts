@@ -8,7 +8,7 @@ import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { parseRange } from '../../task-model/records/job-records.ts'
 import type { ReportContext } from '../../task-model/report-basis.ts'
-import { type ByQueue, KEPT_FOR, sharedIndex, WatchedIndex } from '../watched-index.ts'
+import { type ByQueue, KEPT_FOR, sharedIndex, WatchedIndex } from '../reading/watched-index.ts'
 
 const indexes: ByQueue<JobIds> = () => new Map()
 /** For each queue, the time until which another listing starts an index. */

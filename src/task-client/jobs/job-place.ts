@@ -1,5 +1,5 @@
 import { unlessAborted } from '../../client/abort.ts'
-import { type Turn, untilTurn, type WriteOrder } from '../write-order.ts'
+import { type Turn, untilTurn, type WriteOrder } from '../adding/write-order.ts'
 
 /**
  * The place of a `map` call among the keeper's calls for its ordered group.

@@ -10,7 +10,7 @@ const ENTRY = `
 export { Keeper, NonRetryable, RetryAfter } from './src/index.ts'
 export { Sessions } from './src/client/sessions.ts'
 export { LeadersDispatcher } from './src/task-dispatcher/leaders-dispatcher.ts'
-export { serveTasksIn } from './src/task-worker/serve-tasks.ts'
+export { serveTasksIn } from './src/task-worker/runners/serve-tasks.ts'
 export * from './src/testing/loaded-extras.ts'
 export * from './src/testing/memory-files.ts'
 export * from './src/testing/memory-page.ts'
@@ -20,7 +20,7 @@ export * from './src/testing/memory-server.ts'`
 export type Library = Pick<typeof import('../../../src/index.ts'), 'Keeper' | 'NonRetryable' | 'RetryAfter'> &
   Pick<typeof import('../../../src/client/sessions.ts'), 'Sessions'> &
   Pick<typeof import('../../../src/task-dispatcher/leaders-dispatcher.ts'), 'LeadersDispatcher'> &
-  Pick<typeof import('../../../src/task-worker/serve-tasks.ts'), 'serveTasksIn'> &
+  Pick<typeof import('../../../src/task-worker/runners/serve-tasks.ts'), 'serveTasksIn'> &
   typeof import('../../../src/testing/loaded-extras.ts') &
   typeof import('../../../src/testing/memory-files.ts') &
   typeof import('../../../src/testing/memory-page.ts') &

@@ -4,36 +4,36 @@ import { tested } from './task-mutants.ts'
 const edit = editIn('src/task-worker')
 
 const runner = (name: string, why: string, ...edits: Mutant['edits']): Mutant =>
-  tested(name, why, 'tasks/broken-runners', ...edits)
+  tested(name, why, 'task-worker/runners/broken-runners', ...edits)
 const setup = (name: string, why: string, ...edits: Mutant['edits']): Mutant =>
-  tested(name, why, 'tasks/failing-setups', ...edits)
+  tested(name, why, 'task-worker/failing-setups', ...edits)
 
 /** Each mutant removes one rule that decides whose fault a failure is. */
 export const BLAME_MUTANTS: readonly Mutant[] = [
   runner(
     'broken-runner-stays',
     'a runner is used again after its handler has thrown',
-    edit('runner-health', 'run.wasOffline && !isBroken', '!isBroken'),
+    edit('runners/runner-health', 'run.wasOffline && !isBroken', '!isBroken'),
   ),
   runner(
     'wear-fails-task',
     'a trap in a used runner is charged to its task',
-    edit('runner-health', 'if (run.mayBeWorn &&', 'if (false &&'),
+    edit('runners/runner-health', 'if (run.mayBeWorn &&', 'if (false &&'),
   ),
   runner(
     'error-runs-twice',
     'an ordinary error in a used runner requeues its task',
-    edit('runner-health', '(run.isTrap || reportsTrap(failure))', 'true'),
+    edit('runners/runner-health', '(run.isTrap || reportsTrap(failure))', 'true'),
   ),
   runner(
     'requeued-in-used-runner',
     'after a trap, a task takes any idle runner',
-    edit('worker-pool', 'record.needsNewRunner === true', 'false'),
+    edit('runners/worker-pool', 'record.needsNewRunner === true', 'false'),
   ),
   runner(
     'every-error-replaces-runner',
     'the special errors reload the model',
-    edit('runner-health', 'run.isFinal || isDeliberate(failure) || ', ''),
+    edit('runners/runner-health', 'run.isFinal || isDeliberate(failure) || ', ''),
   ),
   runner(
     'offline-replaces-runner',
@@ -64,6 +64,6 @@ export const BLAME_MUTANTS: readonly Mutant[] = [
   setup(
     'download-for-each-item',
     'each item loads a failed setup again',
-    edit('setups', 'failed.set(one.id, one)', 'void one'),
+    edit('runners/setups', 'failed.set(one.id, one)', 'void one'),
   ),
 ]

@@ -6,10 +6,10 @@ const edit = editIn('src')
 const shownBy =
   (test: string) =>
   (name: string, why: string, file: string, find: string, replace: string): Mutant =>
-    tested(name, why, `tasks/${test}`, edit(file, find, replace))
-const staging = shownBy('staging')
-const forecast = shownBy('forecast')
-const prefetch = shownBy('prefetch')
+    tested(name, why, test, edit(file, find, replace))
+const staging = shownBy('tasks/staging')
+const forecast = shownBy('task-dispatcher/forecast')
+const prefetch = shownBy('task-worker/prefetch')
 
 /** Each mutant removes one rule of staging, of the pace, or of work stealing. */
 export const STAGING_MUTANTS: readonly Mutant[] = [

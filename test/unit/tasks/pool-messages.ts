@@ -1,7 +1,7 @@
 // Messages for fake Web Workers.
 import { VERSION } from '../../../src/base/build.ts'
 import { toPageText } from '../../../src/task-model/values/page-text.ts'
-import type { FromPool } from '../../../src/task-worker/pool-message.ts'
+import type { FromPool } from '../../../src/task-worker/runners/pool-message.ts'
 
 export const readyMessage = (...names: string[]): Extract<FromPool, { readonly kind: 'ready' }> => ({
   kind: 'ready',

@@ -1,6 +1,6 @@
 import { openAsBlob, writeFileSync } from 'node:fs'
 import { tempPath } from '../../../../src/node/processes/temp-files.ts'
-import { serveTasks } from '../../../../src/task-worker/serve-tasks.ts'
+import { serveTasks } from '../../../../src/task-worker/runners/serve-tasks.ts'
 
 let isBroken = false
 
