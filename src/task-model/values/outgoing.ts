@@ -19,7 +19,6 @@ import {
   fromMarkedText,
   fromValue,
   markedText,
-  TEXT_KIND,
   tooLarge,
   toValue,
   type Value,
@@ -87,7 +86,7 @@ export class OutgoingValue {
     const { kind, bytes } = this.value()
     const content = { bytes: bytes.slice(), size: bytes.length, type: '' } as const
     const file = { content, place: 'result', modified: 0 }
-    return kind === TEXT_KIND
+    return kind === 'text'
       ? new OutgoingValue(null, [{ ...file, as: TEXT_FILE }])
       : new OutgoingValue(null, [{ ...file, as: 'Uint8Array' }], toText('result', new SentFile(1)).text)
   }
@@ -151,7 +150,7 @@ export function toOutgoing(
   }
   const plain = files.length === 0 ? utf8(markedText(sent)) : null
   const size = plain?.length ?? sizeOf(sent.text, files)
-  if (size <= limit) return new OutgoingValue(plain && { kind: TEXT_KIND, bytes: plain }, files, sent.text)
+  if (size <= limit) return new OutgoingValue(plain && { kind: 'text', bytes: plain }, files, sent.text)
   if (spills) return spill(argument, whole, wholeFiles, limit)
   if (files.length > 0 && sizeOf(sent.text, []) <= limit) throw tooMany(argument, files.length, limit)
   throw tooLarge(argument, size, limit, remedy)
@@ -168,7 +167,7 @@ export function checkItem(argument: string, item: EncodedItem, limit: ValueLimit
 export function jsonToOutgoing(argument: string, text: string, limit: number): OutgoingValue {
   const bytes = utf8(text)
   return bytes.length <= limit
-    ? new OutgoingValue({ kind: TEXT_KIND, bytes })
+    ? new OutgoingValue({ kind: 'text', bytes })
     : spill(argument, { text, isJson: true }, [], limit)
 }
 

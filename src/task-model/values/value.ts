@@ -13,12 +13,10 @@ import { refuse } from '../../client/arguments.ts'
 import { CopiedInput } from './copier.ts'
 import { fromText, type SentText, toText } from './value-text.ts'
 
-/** Text is either JSON, or `#` and devalue's output for a value that JSON cannot represent. */
-export const TEXT_KIND = 'json'
-
 /** A task's input or output in its stored form: nothing, text, or raw bytes. */
 export interface Value {
-  readonly kind: 'none' | typeof TEXT_KIND | 'bytes'
+  /** Text is either JSON, or `#` and devalue's output for a value that JSON cannot represent. */
+  readonly kind: 'none' | 'text' | 'bytes'
   readonly bytes: Uint8Array
 }
 
@@ -40,9 +38,11 @@ const FILES_BYTE = 0x46
 export function toValue(argument: string, value: unknown, limit: number): Value {
   if (value instanceof CopiedInput) return toValue(argument, value.copy, limit)
   if (value === undefined) return NO_VALUE
+  const isBytes = value instanceof Uint8Array
+  const bytes = isBytes ? value : utf8(markedText(toText(argument, value)))
+  checkSize(argument, bytes.length, limit)
   // A copy, because the caller may continue to write to its bytes, or transfer them.
-  if (value instanceof Uint8Array) return { kind: 'bytes', bytes: new Uint8Array(checkedBytes(argument, value, limit)) }
-  return textValue(argument, toText(argument, value), limit)
+  return isBytes ? { kind: 'bytes', bytes: new Uint8Array(bytes) } : { kind: 'text', bytes }
 }
 
 /** Returns the text in its stored form, which starts with the mark `#` unless it is JSON. */
@@ -55,43 +55,27 @@ export const isJsonText = (text: string): boolean => !text.startsWith(MARK)
 export const fromMarkedText = (text: string, files: readonly unknown[] = []): unknown =>
   parseStored(() => (text.startsWith(MARK) ? fromText(text.slice(MARK.length), files) : JSON.parse(text)))
 
-const textValue = (argument: string, sent: SentText, limit: number): Value => ({
-  kind: TEXT_KIND,
-  bytes: checkedBytes(argument, utf8(markedText(sent)), limit),
-})
+const USE_BLOB = 'put what is large into a Blob, which travels as a file'
 
-function checkedBytes(argument: string, bytes: Uint8Array, limit: number): Uint8Array {
-  checkSize(argument, bytes.length, limit)
-  return bytes
+/** Throws TooLarge, with `remedy` in its message, if `size` is over `limit`. Both are in bytes. */
+export function checkSize(argument: string, size: number, limit: number, remedy?: string): void {
+  if (size > limit) throw tooLarge(argument, size, limit, remedy)
 }
 
-/** False for checkpoints, progress and `meta`, which cannot contain files. */
-const canHaveFiles = (argument: string): boolean => !['checkpoint', 'progress', 'meta'].includes(argument)
-
-/** Throws TooLarge, with advice in its message, if `size` is over `limit`. Both are in bytes. */
-export function checkSize(argument: string, size: number, limit: number): void {
-  if (size > limit) throw tooLarge(argument, size, limit)
-}
-
-export function tooLarge(
-  argument: string,
-  size: number,
-  limit: number,
-  remedy: string = canHaveFiles(argument) ? 'put what is large into a Blob, which travels as a file' : 'shorten it',
-): KeeperError {
+export function tooLarge(argument: string, size: number, limit: number, remedy: string = USE_BLOB): KeeperError {
   const message = `${argument} takes ${size} bytes, over the limit of ${limit}: ${remedy}`
   return new KeeperError('TooLarge', message, { path: argument })
 }
 
 /** True if the value is stored as text that is not JSON. */
-export const isBeyondJson = ({ kind, bytes }: Value): boolean => kind === TEXT_KIND && bytes[0] === MARK_BYTE
+export const isBeyondJson = ({ kind, bytes }: Value): boolean => kind === 'text' && bytes[0] === MARK_BYTE
 
 /**
  * Encodes a value with files. `parts` has the metadata of each file, and `text` comes from
  * `toText`.
  */
 export const valueWithFiles = (parts: readonly unknown[], text: string): Value => ({
-  kind: TEXT_KIND,
+  kind: 'text',
   bytes: utf8(`${MARK}${FILES}${JSON.stringify(parts)}\n${text}`),
 })
 
@@ -142,7 +126,7 @@ const TEXT_KEY = 'tabkeeper:value'
 export function toJsonPart(argument: string, value: unknown, limit: number): unknown {
   if (value === undefined) return undefined
   const { text, isJson } = toText(argument, value, 'part')
-  checkedBytes(argument, utf8(text), limit)
+  checkSize(argument, utf8(text).length, limit, 'shorten it')
   if (!isJson) return { [TEXT_KEY]: text }
   const part: unknown = JSON.parse(text)
   if (storedText(part) === null) return part

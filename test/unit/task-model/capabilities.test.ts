@@ -18,10 +18,10 @@ const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 test('JSON and bytes are stored as they are, and no other value can be mistaken for JSON', () => {
   const at = { a: [1, null, 'ä'], b: { c: true } }
-  expect(toValue('input', at, 100)).toEqual({ kind: 'json', bytes: new TextEncoder().encode(JSON.stringify(at)) })
+  expect(toValue('input', at, 100)).toEqual({ kind: 'text', bytes: new TextEncoder().encode(JSON.stringify(at)) })
   expect(toValue('input', new Uint8Array([1, 2]), 100)).toEqual({ kind: 'bytes', bytes: new Uint8Array([1, 2]) })
   const { kind, bytes } = toValue('input', { at: new Map([[1, -0]]) }, 100)
-  expect(kind).toBe('json')
+  expect(kind).toBe('text')
   expect(() => JSON.parse(text(bytes))).toThrow(SyntaxError)
   // -0 is JSON, although `JSON.stringify` does not write it.
   expect(text(toValue('input', { x: [-0] }, 100).bytes)).toBe('{"x":[-0]}')

@@ -145,3 +145,12 @@ test('a task that a newer one has replaced while it ran has no further attempt',
   }
   expect(doneRecord(record, 'w/x.0', toValue('result', 1, 100)).state).toBe('done')
 })
+
+test('text is stored with the kind json, as a value and as a kept input', () => {
+  const record = { ...task(new Map()), input: toValue('input', 1, 100) }
+  const bytes = encodeRecord(record)
+  const stored = new TextDecoder().decode(bytes)
+  expect(stored).toContain('"value":"json"')
+  expect(stored).toContain('"input":{"kind":"json","text":"1"}')
+  expect(decodeRecord(bytes)).toMatchObject({ value: { kind: 'text' }, input: { kind: 'text' } })
+})
