@@ -58,12 +58,11 @@ async function useOf(
   const record = node?.op === 'getData' ? decodeRecord(node.data) : null
   if (record === null || node?.op !== 'getData') return { kind: 'pending' }
   const path = recordPath(id)
-  // If the file belongs to one task, the record's `owner` is the path of that task. If several
-  // tasks may share the file, `owner` is the path of the record itself.
+  // The `owner` of a result is the path of its task, and that of an input is the record's own path.
+  // Any file can have further users. They come first, because that check removes the obsolete ones.
   const isUsed =
-    record.owner === path
-      ? await hasUsers(client, id, signal)
-      : await isNamed(client, id, record.owner, node.stat.czxid, signal)
+    (node.stat.numChildren > 0 && (await hasUsers(client, id, signal))) ||
+    (record.owner !== path && (await isNamed(client, id, record.owner, node.stat.czxid, signal)))
   if (isUsed) return { kind: 'used', record }
   try {
     // Delete the record before the content, so that no task can start to use the file after this.

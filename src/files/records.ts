@@ -14,7 +14,8 @@ export interface FileRecord {
    * it. An input file is deleted when the task is done, and a result file when the task is deleted.
    *
    * A file that several tasks can share has no such owner. Its znode has one child for each task
-   * that uses it (see `useOp`), and `owner` is the znode's own path.
+   * that uses it (see `useOp`), and `owner` is the znode's own path. A result gets such children
+   * when later jobs reuse it, and then stays until they are gone too.
    */
   readonly owner: string
   readonly size: number

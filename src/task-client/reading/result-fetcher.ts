@@ -47,7 +47,7 @@ interface FetcherParts<Task> {
   /** `read` returns the result or throws, and frees the task's place. */
   readonly onFetched: (task: Task, read: () => unknown) => void
   /** Called if a task was retried or deleted, so that its files will never arrive. */
-  readonly onReplaced: () => void
+  readonly onReplaced: (task: Task) => void
   /** If present, a result whose file is unreachable is passed to this, and not tried again. */
   readonly onSkipped?: ((task: Task, missing: FilePart) => void) | undefined
 }
@@ -121,7 +121,7 @@ export class ResultFetcher<Task extends DoneTask> {
     if (missing === undefined) return
     const node = await acrossSessions(context, ({ client }) => readNode(client, paths.record(id)), signal)
     const current = readRecord(node?.data ?? null)
-    if (current === null || !equalBytes(current.value.bytes, record.value.bytes)) return onReplaced()
+    if (current === null || !equalBytes(current.value.bytes, record.value.bytes)) return onReplaced(task)
     if (onSkipped !== undefined) {
       if (known === null) {
         const holders = await acrossSessions(context, ({ client }) => holdersOf(client, [missing]), signal)

@@ -47,7 +47,8 @@ export function optionsIn(report: string): ApiOption[] {
   }
 
   function referenced(name: string, [first, second]: readonly ESTree.Node[] = []): Property[] {
-    if (VALUES.has(name)) return []
+    // A job is passed as a handle. Unlike those of VALUES, its own calls have options.
+    if (VALUES.has(name) || name === 'Job') return []
     if (['Pick', 'Omit', 'Exclude'].includes(name))
       return propertiesOf(first).filter(({ key }) => keysOf(second).includes(key) === (name === 'Pick'))
     if (name === 'Record') return propertiesOf(second)

@@ -11,6 +11,7 @@ import {
   HOUR,
   handlers,
   LISTENER,
+  Made,
   MINUTE,
   numbers,
   type Scene,
@@ -31,6 +32,20 @@ const twice: Scene = async (world, options) => {
     await world.until(1000 + 5000 * at)
     await timed(world, `job ${at}`, async () => (await queue.map('run', inputs, options)).result())
   }
+}
+
+/** A second job has one new input. Its option `reuse` is the id of the job to pass. */
+const repeating: Scene = async (world, { reuse, ...options }) => {
+  const { queue } = await world.open()
+  await queue.worker({ run: (at: number) => world.mark(`starts of ${at}`) })
+  await timed(world, 'the first job', async () =>
+    (await queue.map('run', [0, 1], { id: 'first', ...options })).result(),
+  )
+  await world.until(5000)
+  const earlier = reuse && options['key'] && (await queue.job(reuse))
+  await timed(world, 'the second job', async () =>
+    (await queue.map('run', [2, 1, 0], { ...options, reuse: earlier })).result(),
+  )
 }
 
 const described: Scene = async (world, options) => {
@@ -166,10 +181,13 @@ const fetching =
   }
 
 const FETCHES = { onProgress: [LISTENER], timeout: [2000], signal: [abortsAt(3000), ABORTED] }
+const BY_VALUE = new Made('String', () => String)
 const call = 'TaskQueue.map'
 
 export const JOBS: readonly Case[] = [
   ...vary(call, { twice }, { id: ['Größe.pdf'], shared: [{ model: 1 }, null, 0], keepAwake: [true, false] }),
+  ...vary(call, { repeating }, { key: [BY_VALUE] }, { base: { reuse: 'first' } }),
+  ...vary(call, { repeating }, { reuse: ['first', null] }, { base: { key: BY_VALUE } }),
   ...vary(call, { described }, { meta: [{ name: 'a.pdf' }, null, 0] }),
   ...vary(call, { reading: reading(6, true) }, { readAhead: [2, 1, Infinity], signal: [abortsAt(2000), ABORTED] }),
   ...vary(call, { readingFar: reading(1100, false) }),
