@@ -1,5 +1,5 @@
 // Finds the queue or the task to which a path belongs. Only replicas and dispatchers need this.
-import { bucketOf, parseLease, QUEUES_ROOT } from './queue-paths.ts'
+import { parseLease, QUEUES_ROOT, recordBucketOf } from './queue-paths.ts'
 
 /** The name of the queue that this path belongs to, or null. */
 export function queueOf(path: string): string | null {
@@ -13,5 +13,5 @@ export function recordOfLease(path: string): string | null {
     ? path.slice(QUEUES_ROOT.length + 1).split('/')
     : []
   const lease = part === 'a' ? parseLease(name) : null
-  return lease === null ? null : `${QUEUES_ROOT}/${queue}/t/${bucketOf(lease.id)}/${lease.id}`
+  return lease === null ? null : `${QUEUES_ROOT}/${queue}/t/${recordBucketOf(lease.id)}/${lease.id}`
 }

@@ -2,6 +2,7 @@
 // task by creating a *lease* node in the worker's *mailbox*, a parent node that the worker watches.
 // `wid` is a worker's id, and `sid` a schedule's id.
 import { isWord } from './names.ts'
+import { parseMarkedRange } from './records/item-ids.ts'
 
 /** The parent of all queues. */
 export const QUEUES_ROOT = '/tk/q'
@@ -46,13 +47,42 @@ export type QueuePlace =
  * Returns the name of the bucket for a task id, a deduplication key or a rate-limited group. There
  * are 256 buckets, so that no node has too many children. The hash is FNV-1a, folded to 8 bits.
  */
-export function bucketOf(id: string): string {
+export const bucketOf = (id: string): string => bucketName(hashOf(id))
+
+function hashOf(id: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x01000193)
-  return bucketName((hash ^ (hash >>> 8) ^ (hash >>> 16) ^ (hash >>> 24)) & 0xff)
+  return (hash ^ (hash >>> 8) ^ (hash >>> 16) ^ (hash >>> 24)) & 0xff
 }
 
 const bucketName = (index: number): string => index.toString(16).padStart(2, '0')
+
+/** How many consecutive items of a job share a bucket. It is part of the stored format. */
+const BUCKET_ITEMS = 1024
+
+/**
+ * Returns the name of a job's bucket number `n`. Jobs share 256 further buckets, `g0` to `vf`. Each
+ * job begins at the hash of its prefix and continues in order, so its tasks are found in few.
+ */
+function jobBucket(prefix: string, n: number): string {
+  const index = (hashOf(prefix) + n) % BUCKETS
+  return (16 + (index >> 4)).toString(32) + (index & 15).toString(16)
+}
+
+/** Returns the name of the bucket that has this task's record. */
+export function recordBucketOf(id: string): string {
+  const range = parseMarkedRange(id)
+  return range === null ? bucketOf(id) : jobBucket(range.prefix, Math.floor(range.first / BUCKET_ITEMS))
+}
+
+/**
+ * Returns the names of the buckets for a job's items before the index `end`, or null if they may be
+ * in any bucket.
+ */
+export function bucketsOfJob(prefix: string, end: number): string[] | null {
+  if (parseMarkedRange(`${prefix}0`) === null) return null
+  return Array.from({ length: Math.min(BUCKETS, Math.ceil(end / BUCKET_ITEMS)) }, (_, n) => jobBucket(prefix, n))
+}
 
 /**
  * The node name of an attempt's lease. A name is never reused, so a run that has lost its lease
@@ -129,7 +159,7 @@ export class QueuePaths {
   }
 
   record(id: string): string {
-    return `${this.tasks}/${bucketOf(id)}/${id}`
+    return `${this.tasks}/${recordBucketOf(id)}/${id}`
   }
 
   bucket(index: number): string {
@@ -186,7 +216,7 @@ export class QueuePaths {
     if (part === undefined && path === this.root) return { kind: 'config' }
     if (first === undefined && (part === 'lead' || part === 'poke')) return { kind: part }
     if (first === undefined || more.length > 0) return { kind: 'other' }
-    if (part === 't' && second !== undefined && isWord(second) && bucketOf(second) === first) {
+    if (part === 't' && second !== undefined && isWord(second) && recordBucketOf(second) === first) {
       return { kind: 'record', id: second }
     }
     if (part === 'w' && second === undefined) return { kind: 'worker', wid: first }

@@ -1,6 +1,6 @@
 // Finds out whether a job's items have been completed on this device, or only on others.
 import { readNodes } from '../client/retrying/nodes.ts'
-import { taskIds } from '../task-model/job-nodes.ts'
+import { idsOfJob } from '../task-client/jobs/job-ids.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { doneByOf, entryOf, isJobPart } from '../task-model/records/job-records.ts'
@@ -29,7 +29,7 @@ export async function isDoneOnlyElsewhere(
   let reading = readings.get(job)
   const places: Reading['places'] = reading?.places ?? new Set()
   const read = async (): Promise<void> => {
-    const ids = await taskIds(client, paths, job.key.prefix)
+    const ids = await idsOfJob({ client }, paths, job.key.prefix)
     await readNodes(
       client,
       ids.map((id) => paths.record(id)),

@@ -14,7 +14,6 @@ import type { ReportBasis, ReportContext } from '../../task-model/report-basis.t
 import { LIST_PAUSE, NEVER, watchReading } from '../reading/watch-reading.ts'
 import { type ByQueue, sharedIndex, WatchedIndex } from '../reading/watched-index.ts'
 import { StoredJob } from './job.ts'
-import { jobIdsOf } from './job-ids.ts'
 import { JobTracker } from './job-tracker.ts'
 import type { ListedJob } from './job-types.ts'
 
@@ -31,8 +30,6 @@ export async function* watchJobs(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly ListedJob[], void, undefined> {
   const read = (session: ReportContext): Promise<readonly ListedJob[]> => {
-    // This holds the index of ids, so that the trackers do not list the queue after each pause.
-    jobIdsOf(session, paths)
     const list = sharedIndex(lists, session, paths, () => new JobList(session, paths, context))
     return list.read(session.basis as ReportBasis)
   }

@@ -140,16 +140,16 @@ test('an unchanged list reads nothing, and a change reads only its task', async 
   expect(after[3]?.job).toBe(before[3]?.job)
 })
 
-test.each([10, 20])('reading many jobs of %i items does not list the queue for each', async (items) => {
+test.each([10, 20])('reading many jobs of %i items does not list the queue', async (items) => {
   for (const n of numbers(30)) await add(numbers(items), { id: `job-${n}` })
   const reader = await tabs.page()
   const [first, ...others] = await tabs.until(reader.queue.jobs())
   const requests = countRequests(reader.tab.client)
   const ofQueue = () => requests().filter((request) => request.endsWith(paths.tasks))
   await tabs.until((first as Job<unknown>).progress())
-  expect(ofQueue()).toEqual(items === 10 ? [] : [`getChildren ${paths.tasks}`])
+  expect(ofQueue()).toEqual([])
   for (const job of others) expect(await tabs.until(job.progress())).toMatchObject({ open: items })
-  expect(ofQueue()).toEqual(items === 10 ? [] : [`getChildren ${paths.tasks}`, `watch ${paths.tasks}`])
+  expect(ofQueue()).toEqual([])
 })
 
 test.each(numbers(4))('the list equals what another page reads job by job, seed %i', async (seed) => {
@@ -182,7 +182,7 @@ test.each(numbers(4))('the list equals what another page reads job by job, seed 
     expect(Object.fromEntries(listed.map(({ job, progress }) => [job.id, progress]))).toEqual(expected)
     for (const { job } of listed) {
       const { prefix } = (job as StoredJob<unknown>).key
-      const plain = await tabs.until(taskIds(reader.client, paths, prefix))
+      const plain = (await tabs.until(taskIds(reader.client, paths, ''))).filter((id) => id.startsWith(prefix))
       expect(await tabs.until(idsOfJob(reader, paths, prefix))).toEqual(expect.arrayContaining(plain))
       expect(await tabs.until(job.progress())).toEqual(expected[job.id])
     }
