@@ -1,6 +1,7 @@
 // The option `meta` of a task.
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { AddOptions, TaskContext } from '../../../src/task-model/task-types.ts'
+import { lazyQueue, QueueCode } from '../../../src/tasks/lazy-queue.ts'
 import { ExecutorTabs, PLACES } from './executor-tabs.ts'
 import { type FilePage, photo } from './file-queue-tabs.ts'
 
@@ -60,6 +61,33 @@ test("each task of a schedule has its meta, and a job's items have none", async 
   await tabs.until(here.queue.schedule('s', { every: 1000 }, { name: 'work', input: 1, options: { meta: 'tick' } }))
   await tabs.pass(3500)
   expect(seen.slice(0, 3)).toEqual([undefined, 'tick', 'tick'])
+})
+
+test.each(['loaded', 'loading'])('each call of a %s queue takes meta and shared as they are', async (state) => {
+  const code = new QueueCode(async () => () => here.queue as never)
+  const queue = state === 'loaded' ? here.queue : lazyQueue('q', {}, code)
+  const meta = { tags: new Set(['a']), at: new Date(5) }
+  const expected = structuredClone(meta)
+  const task = { name: 'work', input: 1, options: { meta } }
+  const mapping = queue.map('other', [1], { meta, shared: meta })
+  const calls = [
+    queue.add('work', 1, { meta }),
+    queue.addAll([task, { ...task, options: { meta, after: ['x'] } }, { ...task, options: { meta, id: 'x' } }]),
+    queue.schedule('s', { every: 1000 }, task),
+  ]
+  meta.tags.add('b')
+  await tabs.until(Promise.all(calls))
+  await tabs.pass(1500)
+  const { value: reports } = await tabs.until(here.queue.watchTasks({ name: 'work' }).next())
+  expect(reports?.map((report) => report.meta)).toEqual(Array(5).fill(expected))
+  const job = await tabs.until(mapping)
+  expect([job.meta, await tabs.until(job.shared())]).toEqual([expected, expected])
+})
+
+test('addAll stores many tasks with the largest meta', async () => {
+  const options = { meta: 'x'.repeat(4094) }
+  const batch = await tabs.until(here.queue.addAll(Array(300).fill({ name: 'work', input: 1, options })))
+  expect(await tabs.until(batch.progress())).toMatchObject({ total: 300 })
 })
 
 test('a meta that cannot be stored is refused, and a falsy one is kept', async () => {
