@@ -74,9 +74,9 @@ test('every example of the README, the guides and the docstrings compiles as str
     if (!/^(js|ts|tsx)$/.test(language)) continue
     const extension = language === 'tsx' ? 'tsx' : 'ts'
     writeFileSync(`${folder}/${document.replaceAll('/', '-')}-line-${line}.${extension}`, moduleOf(code))
-    // The tutorial's files import each other by the names in their first lines.
-    const name = /^\/\/ (\w+\.ts)\n/.exec(code)?.[1]
-    if (name !== undefined) writeFileSync(`${folder}/${name}`, code)
+    // Some examples import each other by the names in their first lines.
+    const name = /^\/\/ (\w+)\.[jt]s\n/.exec(code)?.[1]
+    if (name !== undefined) writeFileSync(`${folder}/${name}.ts`, code)
     count++
   }
   expect(count).toBeGreaterThan(30)

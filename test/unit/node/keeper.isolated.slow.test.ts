@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { Keeper, serveTasks, workFor } from '../../../src/index.ts'
 import { Gateway, nodeHost, WebSocketProxy } from '../../../src/node/index.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { children, closedLater, device, folder, group, HANDLERS, PATIENCE } from './node-devices.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
@@ -45,7 +46,11 @@ test('what needs a browser is refused with a remedy', async () => {
   await refuses(keeper.changeSecret({ secret: 'new' }), 'Unsupported', /in a page/)
   await refuses(keeper.invitation(), 'Unsupported', /signaling/)
   await refuses(keeper.queue('q').worker(HANDLERS), 'Unsupported', /processes/)
-  expect(() => serveTasks({ a: () => 1 })).toThrow(/tabkeeper work/)
+  const warn = captureWarnings()
+  vi.stubEnv('NODE_ENV', undefined)
+  serveTasks({ a: () => 1 })
+  vi.unstubAllEnvs()
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('tabkeeper work'))
   expect(keeper.state).toBe('connected')
 })
 
