@@ -1,5 +1,6 @@
 // Bounds the space of failed tasks. By default a queue keeps those beyond its latest 1000 for a
 // week. They are *spare*: when space runs short, the oldest spare tasks of all queues are deleted.
+// The results that stay only for the retry of a dependent count as spare tasks too.
 import { swallow } from '../base/debug.ts'
 import {
   DROPPED_FAILURES,
@@ -115,13 +116,15 @@ export class FailureSpace {
 
   /** Resolves with true if any task was deleted. */
   async #deleteOldest(queues: readonly QueueWithFailures[]): Promise<boolean> {
-    const before = this.#dropped.total
-    await Promise.all(
+    const outcomes = await Promise.all(
       [...takeOldest(queues)].map(async ([queue, tasks]) => {
-        if (await queue.delete(tasks)) this.#dropped = { total: this.#dropped.total + tasks.length, queue: queue.name }
+        const isDeleted = await queue.delete(tasks)
+        const failed = isDeleted ? tasks.filter(({ state }) => state === 'failed').length : 0
+        if (failed > 0) this.#dropped = { total: this.#dropped.total + failed, queue: queue.name }
+        return isDeleted
       }),
     )
-    return this.#dropped.total > before
+    return outcomes.includes(true)
   }
 
   /** A client that dispatches tells its own page. Otherwise the replicas find the count. */

@@ -7,8 +7,8 @@ const hasRun = ({ state, fails, failure }: TaskRecord): boolean =>
 
 /**
  * Returns the dependencies of an ended task that it has not seen succeed. If one of them is missing
- * at a retry, it counts as failed. So retention keeps those that are done, and `delete` takes a
- * task that is done off this list.
+ * at a retry, it counts as failed. So retention keeps those that are done, and whoever deletes
+ * one first takes it off this list.
  */
 export const unmetDependencies = (record: TaskRecord): readonly string[] =>
   hasRun(record) ? [] : (record.waitsFor ?? record.after)
@@ -17,4 +17,11 @@ export const unmetDependencies = (record: TaskRecord): readonly string[] =>
 export function neededForRetry(record: TaskRecord): readonly string[] | undefined {
   const unmet = record.onDepFail === 'fail' && isRetryable(record) ? unmetDependencies(record) : undefined
   return unmet?.length ? unmet : undefined
+}
+
+/** Returns an ended task's record without these unmet dependencies, or null if it has none. */
+export function withSuccesses(record: TaskRecord, done: ReadonlySet<string>): TaskRecord | null {
+  const unmet = record.state === 'wait' ? [] : unmetDependencies(record)
+  const waitsFor = unmet.filter((id) => !done.has(id))
+  return waitsFor.length === unmet.length ? null : { ...record, waitsFor }
 }

@@ -74,6 +74,36 @@ test('the failures of an outage stay until space is short, and then the latest 1
   expect(String(await tabs.errorOf(job.result()))).toContain('the mail server is down')
 })
 
+test.each(['tree', 'disk'])('results that only a retry needs go when the %s is short of space', async (short) => {
+  let fullness = 0.4
+  const { server } = tabs
+  const asLeader = {
+    followPrepared: server.followPrepared.bind(server),
+    nodeAt: server.server.nodeAt.bind(server.server),
+  }
+  const context = { ...(await tabs.open()), ...asLeader, fullness: () => fullness }
+  await tabs.until(new Dispatcher(context, { onProblem: (problem) => tabs.problems.push(problem) }).start())
+  let isDown = true
+  const handlers = { pack: () => photo('x'.repeat(100_000)), charge: () => (isDown ? fail() : 0), ship: () => 'sent' }
+  await tabs.until(here.queue.worker(handlers))
+  await tabs.until(here.queue.configure({ keep: 0 }))
+  const add = (name: string, options = {}) => tabs.until(here.queue.add(name, 0, options))
+  const packs = [await add('pack'), await add('pack')]
+  const charge = await add('charge')
+  const ship = await add('ship', { after: [...packs, charge] })
+  const states = () => tabs.until(Promise.all(packs.map((pack) => pack.state().catch(({ code }) => code))))
+  await tabs.settle()
+  expect(await states()).toEqual(['done', 'done'])
+
+  if (short === 'tree') fullness = 0.5
+  else for (const [device, room] of Object.entries({ phone: 50_000, laptop: 1e9 })) await announceRoom(device, room)
+  await tabs.settle()
+  expect([await states(), await countFailed(), await countDropped()]).toEqual([['NoNode', 'NoNode'], 2, 0])
+  isDown = false
+  await tabs.until(here.queue.retryDeadLetters())
+  expect(await tabs.until(ship.result())).toBe('sent')
+})
+
 /** Queues that exist only as their dispatcher's state, and share one FailureSpace. */
 class Queues {
   readonly deleted: string[] = []
@@ -136,6 +166,17 @@ test('a task stays that stops its group, that another one needs, or that has onl
   queues.add('fresh', 1100, (n) => 55_000 + n)
   await queues.check()
   expect(queues.deleted).toEqual(['a0', 'a1'])
+})
+
+test('a result for a retry goes after the spare tasks, and stays while an unfinished task needs it', async () => {
+  const queues = new Queues({ fullness: () => 1 })
+  const state = queues.add('a', 1001, (n) => 10 + n, { unmet: ['held', 'used'] })
+  state.config({ keep: 0 }, 1)
+  for (const id of ['held', 'used']) state.record(newFacts(id, 1, { state: 'done' }))
+  expect(state.orders(60_000).collects).toEqual([])
+  state.record(newFacts('user', 2000, { after: ['used'] }))
+  await queues.check()
+  expect(queues.deleted).toEqual(['a0', 'held'])
 })
 
 test.each([
