@@ -4,7 +4,7 @@ import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { repeatable } from '../../client/retrying/after-stop.ts'
-import { waitSignal } from '../../recipes/deadline.ts'
+import { sleep, waitSignal } from '../../recipes/deadline.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
@@ -15,8 +15,23 @@ import { JobTracker } from './job-tracker.ts'
 import type { JobPlan } from './job-writer.ts'
 import { includes, type Span, spanOf, union } from './spans.ts'
 
-/** How long a loop with `wait: false` waits for the next input of an iterator, in milliseconds. */
+/**
+ * How long a loop with `wait: false`, or the `add` of a dependent task, waits for the next input to
+ * compare, in milliseconds.
+ */
 const INPUT_WITHIN = 30_000
+/** How often such an `add` compares what another call has stored meanwhile, in milliseconds. */
+const COMPARE_EVERY = INPUT_WITHIN / 6
+
+function resultsHeldBack(id: string): KeeperError {
+  const message = `The results of the job ${id} are held back until this call's inputs have been compared with the stored ones, and none was read for ${INPUT_WITHIN / 1000} s. Read again later, or get the stored job with queue.job(id)`
+  return new KeeperError('Timeout', message)
+}
+
+function dependentRefused(id: string): KeeperError {
+  const message = `The task was not added, because the inputs of the job ${id} in its after must first be compared with those of an earlier map call, and no further one could be compared for ${INPUT_WITHIN / 1000} s. Await job.added first, or put job.id into after to accept the stored job whatever its inputs`
+  return new KeeperError('Timeout', message, { path: 'after' })
+}
 
 /**
  * The gate is open while all stored inputs are known to be those of the call: it has created the
@@ -29,6 +44,9 @@ export class ResultGate implements Gate {
   readonly #plan: JobPlan
   readonly #opening: Opening
   #isOpen = false
+  #hasStoodBy = false
+  /** Aborted and replaced when the gate opens or the call fails. Any number of calls may wait. */
+  #verdict = new AbortController()
   /** Set if the call has stopped adding because of an error. */
   #failure: { readonly error: unknown } | null = null
   readonly #news = new WakeSignal()
@@ -48,11 +66,18 @@ export class ResultGate implements Gate {
 
   open(): void {
     this.#isOpen = true
+    this.#announceVerdict()
+  }
+
+  #announceVerdict(): void {
     this.#news.wake()
+    this.#verdict.abort()
+    this.#verdict = new AbortController()
   }
 
   /** Notes that another call may have the lock. The inputs of a complete job cannot change any more. */
   standBy(): void {
+    this.#hasStoodBy = true
     if (this.#opening.stored.head.total === null) this.#isOpen = false
     this.#news.wake()
   }
@@ -60,12 +85,15 @@ export class ResultGate implements Gate {
   fail(error: unknown): void {
     this.#failure = { error }
     if (hasCode(error, 'NodeExists')) this.#isOpen = false
-    this.#news.wake()
+    this.#announceVerdict()
   }
 
   async *pass<Out>(results: Results<Out>, signal: AbortSignal | undefined, waits = true): Results<Out> {
+    const { givenId, inputs } = this.#plan
     const until = (step: Promise<unknown>): Promise<unknown> =>
-      waits || this.#plan.inputs.size !== null ? unlessAborted(step, signal) : this.#unlessStalled(step, signal)
+      waits || inputs.size !== null
+        ? unlessAborted(step, signal)
+        : this.#unlessStalled(step, signal, () => resultsHeldBack(givenId))
     const confirm = (): Promise<unknown> => until(this.#confirmInTurn())
     // The results would wait for this too, but without a limit.
     if (!waits && this.#opening.decided !== undefined) await until(this.#opening.decided)
@@ -84,9 +112,9 @@ export class ResultGate implements Gate {
     await confirm()
   }
 
-  /** Waits for `step` while the iterator keeps yielding, and rejects with Timeout otherwise. */
-  async #unlessStalled(step: Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
-    const { givenId, inputs } = this.#plan
+  /** Waits for `step` while further inputs are read, and rejects with `stalled` otherwise. */
+  async #unlessStalled<T>(step: Promise<T>, signal: AbortSignal | undefined, stalled: () => Error): Promise<T> {
+    const { inputs } = this.#plan
     for (;;) {
       const { count } = inputs
       using wait = waitSignal(this.#context.clock, { signal, timeout: INPUT_WITHIN })
@@ -95,17 +123,36 @@ export class ResultGate implements Gate {
       } catch (error) {
         if (signal?.aborted || !wait.signal.aborted) throw error
       }
-      if (inputs.count > count) continue
-      const message = `The results of the job ${givenId} are held back until this call's inputs have been compared with the stored ones, and none was read for ${INPUT_WITHIN / 1000} s. Read again later, or get the stored job with queue.job(id)`
-      throw new KeeperError('Timeout', message)
+      if (inputs.count === count) throw stalled()
     }
   }
 
-  confirm(): Promise<void> | null {
+  confirm(signal: AbortSignal | undefined): Promise<void> | null {
     // An incomplete job stays so if the holder of its lock differs, which fails its dependents. So
     // they need not wait for an iterator, which may only yield once they have been added.
-    const isHolder = this.#plan.inputs.phase !== 'standby' && this.#failure === null
-    return this.#isOpen || (isHolder && this.#opening.stored.head.total === null) ? null : this.#confirmInTurn()
+    const isHolder = !this.#hasStoodBy && this.#failure === null
+    if (this.#isOpen || (isHolder && this.#opening.stored.head.total === null)) return null
+    const stop = new AbortController()
+    const stalled = (): Error => dependentRefused(this.#plan.givenId)
+    return this.#unlessStalled(this.#confirmAll(stop.signal), signal, stalled).finally(() => stop.abort())
+  }
+
+  /** A dependent gets all results, so this also waits for the inputs that are not stored yet. */
+  async #confirmAll(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await this.#confirmInTurn()
+      if (this.#isOpen || this.#hasSameSource) return
+      if (this.#failure !== null) throw this.#failure.error
+      const early = AbortSignal.any([signal, this.#verdict.signal])
+      // A verdict only shortens the pause.
+      await sleep(this.#context.clock, COMPARE_EVERY, early).catch(swallow())
+      signal.throwIfAborted()
+    }
+  }
+
+  get #hasSameSource(): boolean {
+    const { sourceJob } = this.#plan.inputs
+    return sourceJob !== null && this.#opening.stored.head.call?.source === sourceJob.key.prefix
   }
 
   #confirmInTurn(): Promise<void> {
@@ -124,10 +171,8 @@ export class ResultGate implements Gate {
       if (failure !== null && (inputs.size === null || hasCode(failure.error, 'NodeExists'))) throw failure.error
       if (inputs.size !== null) return this.#compareStored()
       if (inputs.phase !== 'standby') continue
-      const { total, call } = this.#opening.stored.head
-      if (inputs.sourceJob !== null) {
-        if (call?.source === inputs.sourceJob.key.prefix) return
-      } else if (total === null) return this.#compareStored()
+      if (this.#hasSameSource) return
+      if (inputs.sourceJob === null && this.#opening.stored.head.total === null) return this.#compareStored()
     }
   }
 

@@ -48,6 +48,7 @@ const refusal = (path: string, remedy: string) => ({
 })
 const otherTask = (path: string) => refusal(path, 'queue.handle("run", "t")')
 const otherJob = (path: string) => refusal(path, 'queue.job("j")')
+const STALLED = { code: 'Timeout', path: 'after', message: expect.stringContaining('job.added') }
 
 async function* slowly(inputs: readonly unknown[], pause = 50): AsyncGenerator<unknown> {
   for (const input of inputs) yield sleep(pause).then(() => input)
@@ -261,6 +262,46 @@ describe('map', () => {
     expect(await read(job.results({ ordered: true }))).toMatchObject([[0, 1, 2], otherJob('inputs')])
     expect(await tabs.until(result)).toMatchObject(otherJob('inputs'))
   })
+
+  describe.each([
+    ['a collection', (inputs: number[]): Inputs => inputs],
+    ['an iterator', (inputs: number[]): Inputs => inputs.values()],
+  ])('a task after %s, while another page adds,', (_, make) => {
+    const combine = async (inputs: number[], pause: number) => {
+      await map(slowly([0, 1, 2], pause), {}, await tabs.page())
+      return here.queue.add('combine', null, { id: 't', after: [await map(make(inputs))] })
+    }
+    const settled = (adding: Promise<unknown>) =>
+      tabs.until(
+        adding.catch((error: unknown) => error),
+        200_000,
+      )
+
+    test('gets the results of the same inputs, however long adding takes', async () => {
+      expect(await resultOf(tabs.until(combine([0, 1, 2], 15_000), 200_000))).toBe('0,1,2')
+    })
+
+    test('is refused if a later input differs', async () => {
+      expect(await settled(combine([0, 1, -2], 1000))).toMatchObject(otherJob('inputs'))
+    })
+
+    test('is refused if that page stalls', async () => {
+      expect(await settled(combine([0, 1, 2], 1e9))).toMatchObject(STALLED)
+    })
+  })
+
+  test.each(['is complete', 'is being added', 'was completed after the call'])(
+    'a task does not wait forever for a silent iterator, if the job %s',
+    async (state) => {
+      const first = await map(slowly([0, 1], state === 'is complete' ? 1 : 2000), {}, await tabs.page())
+      await tabs.pass(3000)
+      const job = await map(slowly([7, 8], 1e9))
+      if (state === 'was completed after the call') await tabs.until(first.added.then(() => sleep(1000)))
+      const adding = here.queue.add('combine', null, { id: 't', after: [job] }).catch((error: unknown) => error)
+      expect(await tabs.until(adding, 200_000)).toMatchObject(STALLED)
+      expect(await resultOf(add(null, { after: [job.id] }, 'combine'))).toBe('0,1')
+    },
+  )
 
   test('a page that has slept gets no result for the other inputs that were added meanwhile', async () => {
     const tab = await tabs.openLasting()
