@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { QueueTabs } from '../tasks/queue-tabs.ts'
 
 let tabs: QueueTabs
@@ -76,6 +76,24 @@ test('deadLetters returns the newest first', async () => {
   for (const id of ids) await tabs.errorOf((await tabs.until(queue.add('slow', '', { id }))).result())
   expect((await tabs.until(queue.deadLetters())).map(({ id }) => id)).toEqual(ids.toReversed())
   expect((await tabs.until(queue.deadLetters(2))).map(({ id }) => id)).toEqual(['c', 'a'])
+})
+
+test('deadLetters reads only the records that it returns, and orders them by their failure', async () => {
+  await tabs.dispatch()
+  const { tab, queue } = await tabs.openQueue()
+  await tabs.until(queue.worker({ double: (n) => n, slow: () => Promise.reject(new Error('no')) }))
+  const done = await tabs.until(queue.add('double', 1))
+  const fail = async (id: string, after: readonly string[] = []) =>
+    tabs.errorOf((await tabs.until(queue.add('slow', '', { id, after }))).result())
+  await fail('a')
+  await fail('b', ['a', done.id])
+  for (const id of ['c', 'd']) await fail(id)
+  // This rewrites the record of b.
+  await tabs.until(done.delete())
+  const getData = vi.spyOn(tab.client, 'getData')
+  const letters = await tabs.until(queue.deadLetters(2))
+  const records = getData.mock.calls.filter(([path]) => path.includes('/t/'))
+  expect([records.length, letters.map(({ id }) => id)]).toEqual([2, ['d', 'c']])
 })
 
 test('a report has the labels of the worker, and names a task that waits in its handler for this one', async () => {
