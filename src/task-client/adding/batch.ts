@@ -16,6 +16,7 @@ import { readRecord } from '../../task-model/records/task-record.ts'
 import { storedTaskId } from '../../task-model/task-ids.ts'
 import type { AddOptions, TaskHandle } from '../../task-model/task-types.ts'
 import type { ItemResult } from '../jobs/job-types.ts'
+import { warnOfStop } from '../reading/group-stops.ts'
 import { type FollowTasks, resultStream } from '../reading/result-stream.ts'
 import { saveResults } from '../reading/saved-results.ts'
 import { waitForEnd } from '../reading/wait-for-end.ts'
@@ -136,7 +137,9 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
     let failure: { readonly error: unknown } | null = null
     const follow = async (at: number): Promise<void> => {
       try {
-        states[at] = await endOf(new StoredTask(context, paths, (tasks[at] as TaskHandle<Out>).id), overOf(at))
+        const task = new StoredTask(context, paths, (tasks[at] as TaskHandle<Out>).id)
+        using _ = warnOfStop(context, 'events()', { queue: paths.name, id: task.storedId })
+        states[at] = await endOf(task, overOf(at))
       } catch (error) {
         failure ??= { error }
       }

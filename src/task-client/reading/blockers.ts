@@ -1,6 +1,10 @@
 import { Line, OrderedGroups } from '../../task-model/ordered-groups.ts'
+import { leaseName } from '../../task-model/queue-paths.ts'
 import { limitsOf, type QueueConfig } from '../../task-model/records/queue-config.ts'
 import type { TaskFacts } from '../../task-model/task-facts.ts'
+
+/** The leases of a queue, by name. */
+type Leases = ReadonlyMap<string, unknown>
 
 function count(counts: Map<string, number>, id: string, change: 1 | -1): void {
   const sum = (counts.get(id) ?? 0) + change
@@ -41,6 +45,8 @@ export class Blockers {
   readonly #openItems = new Map<string, Line>()
   /** Caches the results of `stopOf`, because many tasks wait behind one failure. */
   readonly #stops = new Map<string, TaskFacts | null>()
+  /** The leases for which `#stops` holds. */
+  #leases: Leases | undefined
   /** Caches the last search of `runningAhead`, because a list has many tasks behind one blocker. */
   #ahead: { readonly blocker: TaskFacts; readonly ids: ReadonlySet<string> } | null = null
 
@@ -113,10 +119,13 @@ export class Blockers {
 
   /**
    * Returns the failed task that keeps this task or job from ending, or null. It has stopped the
-   * task's own group, or that of a task or job for which this one waits, also indirectly.
+   * task's own group, or that of a task or job for which this one waits, also indirectly. A task
+   * that runs waits for nothing, and during its first attempt only its lease shows that.
    */
-  stopOf(id: string): TaskFacts | null {
+  stopOf(id: string, leases: Leases): TaskFacts | null {
     if (!this.#groups.hasStopped) return null
+    if (leases !== this.#leases) this.#stops.clear()
+    this.#leases = leases
     // A breadth-first search, which notes from where it has reached each task.
     const reachedFrom = new Map<string, string | undefined>([[id, undefined]])
     for (const at of reachedFrom.keys()) {
@@ -124,6 +133,7 @@ export class Blockers {
       if (known === null) continue
       const task = this.nextOf(at)
       if (task?.state !== 'wait' || task.hasBegun || this.#isAboutToFail(task)) continue
+      if (leases.has(leaseName(task.id, task.attempt))) continue
       const blocker = known ?? this.of(task.id)
       if (blocker?.state === 'failed') {
         for (let one: string | undefined = at; one !== undefined; one = reachedFrom.get(one))
@@ -136,6 +146,13 @@ export class Blockers {
     }
     for (const at of reachedFrom.keys()) this.#stops.set(at, null)
     return null
+  }
+
+  /** Returns the id of any task that a failure keeps from ending. */
+  findStopped(leases: Leases): string | undefined {
+    if (!this.#groups.hasStopped) return undefined
+    for (const { id, state } of this.#tasks.values()) if (state === 'wait' && this.stopOf(id, leases)) return id
+    return undefined
   }
 
   #isAboutToFail({ after, onDepFail }: TaskFacts): boolean {

@@ -1,15 +1,18 @@
-// Ends the application's waits for tasks and jobs that a failure in an ordered group has stopped.
-// All waits for one queue share a timer, and read nothing while no group can have stopped.
+// Ends the application's waits for tasks and jobs that a failure in an ordered group has stopped,
+// or warns of those that continue. All waits for one queue share a timer, and read nothing while no
+// group can have stopped.
 
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
+import { warnOnce } from '../../client/known-options.ts'
 import { pinSession } from '../../client/retrying/across-sessions.ts'
 import { untilTrue, type Watch } from '../../client/retrying/node-change.ts'
 import { dataOrNull } from '../../client/retrying/nodes.ts'
 import { scopeOf } from '../../client/scope.ts'
 import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
-import { leaseName, QueuePaths } from '../../task-model/queue-paths.ts'
+import { leasesOf } from '../../task-model/queue-facts.ts'
+import { QueuePaths } from '../../task-model/queue-paths.ts'
 import { hasGroupWith } from '../../task-model/records/group-limits.ts'
 import { readRecord, type TaskRecord } from '../../task-model/records/task-record.ts'
 import { noteDue, type ReportContext } from '../../task-model/report-basis.ts'
@@ -26,9 +29,10 @@ const PATIENCE = 1000
 
 interface Wait {
   readonly queue: string
-  /** The stored id of the task, or of the job's head. */
-  readonly id: string
-  readonly onStopped: (error: Error) => void
+  /** The stored id of the task, or of the job's head. Null stands for all tasks of the queue. */
+  readonly id: string | null
+  /** `reason` names the failed task and the remedy. */
+  readonly onStopped: (error: Error, reason: string) => void
 }
 
 const watchers = (): Map<string, StopWatcher> => new Map()
@@ -46,6 +50,16 @@ export function watchForStop(context: QueueContext, wait: Wait): Disposable {
       byQueue.delete(wait.queue)
     },
   }
+}
+
+/** Like `watchForStop`, for a `call` that continues to wait. It warns of the first stop. */
+export function warnOfStop(context: QueueContext, call: string, { queue, id }: Pick<Wait, 'queue' | 'id'>): Disposable {
+  const onStopped = (_: Error, reason: string): void => {
+    warnOnce(`${call} continues to wait for a task of the queue ${queue}, because ${reason}`)
+    watch[Symbol.dispose]()
+  }
+  const watch = watchForStop(context, { queue, id, onStopped })
+  return watch
 }
 
 class StopWatcher {
@@ -93,14 +107,18 @@ class StopWatcher {
     const now = clock.now()
     const facts = new ReportFacts(session, paths)
     if (!(await canStop(facts)) || !(await readNode(client, paths.dead))?.stat.numChildren) return false
+    // A run may start or end while the index is read, so the leases are read before and after.
+    const before = await leasesOf(client, paths)
     const blockers = await facts.blockers()
+    const leases = new Map([...before, ...(await leasesOf(client, paths))])
     const records = new Map<TaskFacts, TaskRecord | null>()
     for (const [wait, due] of [...this.waits]) {
       noteDue(session, due, now)
-      const failed = due <= now ? blockers.stopOf(wait.id) : null
-      const next = blockers.nextOf(wait.id)
+      const id = due > now ? undefined : (wait.id ?? blockers.findStopped(leases))
+      if (id === undefined) continue
+      const failed = blockers.stopOf(id, leases)
+      const next = blockers.nextOf(id)
       if (failed === null || next === undefined) continue
-      if ((await facts.leases()).has(leaseName(next.id, next.attempt))) continue
       if (!records.has(failed))
         records.set(failed, readRecord((await readNode(client, paths.record(failed.id)))?.data ?? null))
       const record = records.get(failed)
@@ -108,12 +126,13 @@ class StopWatcher {
       const reason = stopReason(blockers, next, failed, record)
       const cause = failedError(failed.id, record)
       // A job's loop throws the error of the job's first failed item, whether or not that stops it.
-      if (failed.job === wait.id) cause.message += `; ${reason}`
-      const waiter = next.id === wait.id ? 'task' : 'job'
+      if (failed.job === id) cause.message += `; ${reason}`
+      const waiter = next.id === id ? 'task' : 'job'
       wait.onStopped(
-        failed.job === wait.id
+        failed.job === id
           ? cause
-          : new KeeperError('GroupStopped', `the ${waiter} ${wait.id} cannot continue, because ${reason}`, { cause }),
+          : new KeeperError('GroupStopped', `the ${waiter} ${id} cannot continue, because ${reason}`, { cause }),
+        reason,
       )
     }
     return true

@@ -105,7 +105,7 @@ export async function reportOf(
   // What the task waits for may itself wait behind a failure.
   const waitsForOthers = reasonCode === 'dependency' || reasonCode === 'group-order'
   const mayBeStopped = namesBlocker && waitsForOthers && hasGroupWith(config, 'stopOnFailure')
-  const stop = mayBeStopped ? await stopOf(client, paths, await facts.blockers(), id) : null
+  const stop = mayBeStopped ? await stopOf(client, paths, facts, id) : null
   const attempt = attemptOf(record)
   const { name, fails, crashes, log, failure } = record
   // `by` names the last run, as `<worker id>/<lease name>`.
@@ -217,8 +217,9 @@ export function stopReason(blockers: Blockers, task: TaskFacts, failed: TaskFact
 }
 
 /** Resolves with the `stopReason` of a task, or with null if no failure stops it. */
-async function stopOf(client: ZnodeClient, paths: QueuePaths, blockers: Blockers, id: string): Promise<string | null> {
-  const failed = blockers.stopOf(id)
+async function stopOf(client: ZnodeClient, paths: QueuePaths, facts: ReportFacts, id: string): Promise<string | null> {
+  const blockers = await facts.blockers()
+  const failed = blockers.stopOf(id, await facts.leases())
   const task = blockers.nextOf(id)
   if (failed === null || task === undefined) return null
   const item = failed.job === undefined ? null : await readNode(client, paths.record(failed.id))
@@ -237,7 +238,7 @@ async function waitInGroup(
   const blocker = blockers.of(task.id)
   if (blocker === null) return null
   if (blocker.state === 'failed') {
-    const reason = await stopOf(client, paths, blockers, task.id)
+    const reason = await stopOf(client, paths, facts, task.id)
     return reason === null ? null : waiting('group-stopped', reason)
   }
   const behind = `waits for its turn behind ${blocker.id} in its ordered group`

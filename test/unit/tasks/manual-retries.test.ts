@@ -1,6 +1,8 @@
 // A manual retry respects the task's dependencies and its ordered group.
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import type { Job } from '../../../src/task-client/jobs/job-types.ts'
 import type { AddOptions, TaskHandle } from '../../../src/task-model/task-types.ts'
+import { captureWarnings } from '../../fixtures/warnings.ts'
 import { type FilePage, FileQueueTabs } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -162,6 +164,23 @@ describe('ordered groups', () => {
     expect(await tabs.until(other)).toBe('other')
   })
 
+  test.each(['task', 'job'])('a stop does not reach a task that waits for a running %s', async (kind) => {
+    const slow = () => new Promise((resolve) => void here.tab.clock.after(10_000, () => resolve('slow')))
+    await tabs.until(here.queue.worker({ slow }))
+    // The draft is older, and fails without a run after the urgent task has passed it.
+    await add('draft', { group, after: [await add('never', { delay: 1e6 })], expires: 2000 })
+    const options = { group, priority: 1 }
+    const urgent = await tabs.until<TaskHandle<unknown> | Job<unknown>>(
+      kind === 'task' ? here.queue.add('slow', 0, options) : here.queue.map('slow', [0], options),
+    )
+    const publish = await add('publish', { after: [urgent] })
+    await tabs.pass(4000)
+    expect(await endOf(await add('final', { group }))).toContain(STOP)
+    const reason = await reasonOf(publish)
+    expect(await endOf(publish)).toBe('publish')
+    expect(reason).not.toContain('stopped')
+  })
+
   test('the loops of a job yield its results, and then throw the error of the item that stops it', async () => {
     const job = await tabs.until(here.queue.map('run', ['title', 'draft', 'final'], { id: 'edits', group }))
     const whole = await add('whole', { after: [job] })
@@ -194,6 +213,25 @@ describe('ordered groups', () => {
     expect(await tabs.errorOf((await chain()).result())).toMatchObject({ cause: { code: 'GroupStopped' } })
     await tabs.until(draft.delete())
     expect(await endOf(await chain())).toMatchObject([{ value: 'one' }, { value: 'two' }])
+  })
+
+  test.each(['queue.drained', 'task.events', 'batch.events'])('%s warns of a stop, and continues', async (call) => {
+    const [subject, wait] = call.split('.')
+    const warn = captureWarnings()
+    const draft = await add('draft', { group })
+    const batch = await tabs.until(
+      here.queue.addAll([{ name: 'run', input: 'final', options: { group, delay: 6000 } }]),
+    )
+    const follow = async (): Promise<void> => {
+      for await (const _ of (subject === 'task' ? (batch[0] as TaskHandle<unknown>) : batch).events());
+    }
+    const waiting = wait === 'drained' ? here.queue.drained() : follow()
+    await tabs.pass(4000)
+    expect(warn).not.toHaveBeenCalled()
+    await tabs.pass(6000)
+    const warning = `${wait}() continues to wait for a task of the queue q, because its group ${STOP}`
+    expect(warn.mock.calls).toEqual([[expect.stringContaining(warning)]])
+    await tabs.until(Promise.all([draft.delete(), waiting]))
   })
 
   test('a wait sends no requests while nothing changes, although another group has stopped', async () => {
