@@ -148,7 +148,6 @@ export async function openPdf(file: Blob): Promise<Pdf> {
       FilterFactory,
       BinaryDataFactory,
       disableFontFace: true,
-      isEvalSupported: false,
       // With its own JPEG decoder, pdf.js finds the same damage in every browser.
       isImageDecoderSupported: false,
     })

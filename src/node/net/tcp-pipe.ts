@@ -104,7 +104,7 @@ export class TcpPipe implements FramePipe {
     this.#socket = socket
     this.#packetBytesMax = terms.packetBytesMax ?? PACKET_BYTES_MAX
     this.#peer = terms.peer ?? 'the server'
-    socket.on('data', (chunk) => this.#received(chunk))
+    socket.on('data', (chunk: Buffer) => this.#received(chunk))
     socket.on('error', (error) => this.#end(error.message))
     socket.on('close', () => this.#end(`${this.#peer} closed the connection`))
     socket.on('drain', () => this.ondrain?.())
