@@ -114,7 +114,7 @@ const move = (page: Page, by: 'BroadcastChannel' | 'share' | 'nothing') =>
     async ([how, ms]) => {
       const plain = new BroadcastChannel('cursor')
       const channel = (window as unknown as Here).keeper.channel('cursor')
-      for (const end = performance.now() + ms; performance.now() < end; ) {
+      for (const end = performance.now() + ms; performance.now() < end;) {
         const at = { x: Math.random(), y: Math.random() }
         if (how === 'BroadcastChannel') plain.postMessage(at)
         if (how === 'share') channel.share(at)

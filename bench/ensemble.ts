@@ -60,7 +60,7 @@ export async function openTabs(checkout?: string): Promise<Contender> {
 
 /** Waits until all three vote: with fewer voters the work would be easier. */
 async function waitForFollower(pages: readonly Page[]): Promise<Page> {
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + 60_000; Date.now() < deadline;) {
     const roles = await Promise.all(pages.map((page) => page.evaluate(() => window.bench.role())))
     const voters = await pages[0]?.evaluate(() => window.bench.voters())
     const follower = pages[roles.indexOf('following')]

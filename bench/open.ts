@@ -38,7 +38,7 @@ async function settle(page: Page, voters: number): Promise<void> {
   await page.evaluate(async (count) => {
     const keeper = (window as unknown as Loaded).benched as Keeper
     await keeper.create('/bench', null).catch(() => undefined)
-    for (const deadline = performance.now() + 30_000; performance.now() < deadline; ) {
+    for (const deadline = performance.now() + 30_000; performance.now() < deadline;) {
       if ((await keeper.inspect()).voters.length === count) return
       await new Promise((resolve) => setTimeout(resolve, 100))
     }

@@ -68,7 +68,7 @@ export async function openPair(
     // From now on other devices are expected.
     await keeper.invitation()
   })
-  for (const deadline = Date.now() + 30_000; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + 30_000; Date.now() < deadline;) {
     const [one, two] = [await inspect(pages[0]), await inspect(pages[1])]
     const isAway = one.voters.length === 1 && !one.voters.some((id) => id === one.replica || id === two.replica)
     const leads = [one, two].findIndex(({ role }) => role === 'leading')
@@ -90,7 +90,7 @@ const write = (page: Page, inFlight: number): Promise<readonly number[]> =>
       const times: number[] = []
       const end = performance.now() + ms
       const loop = async (): Promise<void> => {
-        for (let sent = performance.now(); sent < end; ) {
+        for (let sent = performance.now(); sent < end;) {
           await keeper.setData('/bench', data)
           const answered = performance.now()
           times.push(answered - sent)
@@ -108,7 +108,7 @@ const lock = (page: Page): Promise<readonly number[]> =>
   page.evaluate(async (ms) => {
     const { keeper } = window as unknown as Here
     const times: number[] = []
-    for (let began = performance.now(), end = began + ms; began < end; ) {
+    for (let began = performance.now(), end = began + ms; began < end;) {
       await keeper.locks.request('bench', () => undefined)
       const now = performance.now()
       times.push(now - began)

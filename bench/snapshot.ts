@@ -99,7 +99,7 @@ const overwrite = ({ page }: Puppet, bytes: number): Promise<void> =>
 /** Writes until a snapshot begins, and then measures small writes until it is current. */
 async function measureSnapshot(tab: Puppet, { relay }: Device, server: LogServer): Promise<void> {
   // The server grows by more than was written once the snapshot is on its way.
-  for (let surplus = 0; surplus < 2 * VALUE_BYTES; ) {
+  for (let surplus = 0; surplus < 2 * VALUE_BYTES;) {
     const before = await server.bytes()
     await overwrite(tab, VALUE_BYTES)
     surplus = Math.max(0, surplus + (await server.bytes()) - before - 1.1 * VALUE_BYTES)

@@ -70,7 +70,7 @@ export async function openTaskTabs(slots: number): Promise<TaskTabs> {
 /** Waits for all voters: with fewer, the work would be easier. */
 async function adderOf(pages: readonly Page[]): Promise<Page> {
   const voters = Math.min(3, pages.length)
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + 60_000; Date.now() < deadline;) {
     const states = await Promise.all(pages.map((page) => page.evaluate(() => window.taskBench.state())))
     const adder = pages[states.findIndex(({ role }) => role === (pages.length === 1 ? 'leading' : 'following'))]
     if (adder && states.every((state) => state.voters === voters)) return adder

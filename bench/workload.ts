@@ -36,7 +36,7 @@ export async function measure(client: ZnodeClient, workload: Workload): Promise<
   const start = performance.now() + workload.warmUpMs
   const end = start + workload.measureMs
   const loop = async () => {
-    for (let sent = performance.now(); sent < end; ) {
+    for (let sent = performance.now(); sent < end;) {
       await call()
       calls++
       const answered = performance.now()

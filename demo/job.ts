@@ -73,7 +73,7 @@ export class JobPanel implements RunListener {
   /** Resolves once this page shows `count` tiles of this run, or after five seconds. */
   async reach(run: string, count: number): Promise<void> {
     const isThere = (): boolean => this.#run?.id === run && this.#done.size >= count
-    for (const deadline = Date.now() + 5000; !isThere() && Date.now() < deadline; ) await wait(50)
+    for (const deadline = Date.now() + 5000; !isThere() && Date.now() < deadline;) await wait(50)
   }
 
   /** Resolves with the seconds that this run took, or with null if another run replaces it. */

@@ -25,7 +25,7 @@ function doneBy(makers: readonly (string | null)[]): number {
 }
 
 async function until(what: string, done: () => Promise<boolean>): Promise<void> {
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + 60_000; Date.now() < deadline;) {
     if (await done()) return
     await wait(50)
   }

@@ -45,7 +45,7 @@ async function visit(browser: BrowserContext, folder: string): Promise<Downloads
     page.on('pageerror', console.error)
     await page.goto(site.url)
     await page.waitForFunction('window.done', undefined, { polling: 50 })
-    for (let seen = 0; seen < site.served.size; ) {
+    for (let seen = 0; seen < site.served.size;) {
       seen = site.served.size
       await page.waitForTimeout(QUIET_MS)
     }

@@ -6,8 +6,7 @@ import { type EnsembleId, isReplicaId, type ReplicaId, type SessionId, sessionFr
  * dies.
  */
 export type LivenessLock =
-  | { readonly kind: 'replica'; readonly replica: ReplicaId }
-  | { readonly kind: 'session'; readonly session: SessionId }
+  { readonly kind: 'replica'; readonly replica: ReplicaId } | { readonly kind: 'session'; readonly session: SessionId }
 
 const prefix = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:`
 

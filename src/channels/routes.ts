@@ -96,7 +96,7 @@ export class Routes {
   toOne(from: NodeId, to: NodeId): NodeId | null {
     const tree = this.#treeOf(from)
     // Walk from the receiver back towards the sender, until this node is the predecessor.
-    for (let at: NodeId | undefined = to; at !== undefined && at !== this.#self; ) {
+    for (let at: NodeId | undefined = to; at !== undefined && at !== this.#self;) {
       const before = tree.get(at)
       if (before === this.#self) return at
       at = before

@@ -83,13 +83,7 @@ export interface PendingCall {
 }
 
 export type FailureCode =
-  | 'ConnectionLoss'
-  | 'SessionExpired'
-  | 'AuthFailed'
-  | 'Closed'
-  | 'Aborted'
-  | 'TooManySessions'
-  | 'UpdateNeeded'
+  'ConnectionLoss' | 'SessionExpired' | 'AuthFailed' | 'Closed' | 'Aborted' | 'TooManySessions' | 'UpdateNeeded'
 
 /**
  * The maximum number of times that a read, and a numbered write, is sent. Other writes are sent

@@ -130,7 +130,7 @@ export class WaitingCalls {
     const turn = () => new Promise<void>((start) => this.#waiters.add({ order, isReady: () => true, start }))
     if (this.#phase !== 'open' && this.#session.client().state !== 'lost') await turn()
     const madeAt = this.#clock.now()
-    for (let previous: Client | null = null; ; ) {
+    for (let previous: Client | null = null; ;) {
       const client = this.#session.client()
       const isHeldBack = kind !== 'other' && this.#session.isInDoubt()
       // A write that was sent in an ended session would have an unknown outcome.

@@ -81,7 +81,7 @@ export class Tree {
 
   /** Selects a node, and expands its ancestors. */
   reveal(path: string): void {
-    for (let up = path; up !== '/'; ) {
+    for (let up = path; up !== '/';) {
       up = parentOf(up)
       if (!this.#open.has(up)) this.#open.set(up, PAGE)
     }
@@ -101,7 +101,7 @@ export class Tree {
 
   /** True if all ancestors of the node are expanded. */
   #isShown(path: string): boolean {
-    for (let up = path; up !== '/'; ) {
+    for (let up = path; up !== '/';) {
       up = parentOf(up)
       if (!this.#open.has(up)) return false
     }

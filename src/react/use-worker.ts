@@ -144,7 +144,7 @@ export function useServeGuests<M extends TaskMap<M> = AnyTasks>(
     const checked = options.check === undefined ? options : { ...options, check }
     const { ended } = await acrossSessions(keeper, signal, () => tasks.serveGuests({ ...checked, signal }))
     const list = async (): Promise<void> => {
-      for (let shown = {}; !signal.aborted; ) {
+      for (let shown = {}; !signal.aborted;) {
         const [guests, links] = await acrossSessions(keeper, signal, () =>
           Promise.all([tasks.guests(), keeper.guestLinks()]),
         )

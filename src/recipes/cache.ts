@@ -282,7 +282,7 @@ export class Cache extends Opaque implements AsyncDisposable {
   async #readAll(): Promise<void> {
     this.#changed.clear()
     const found = new Set<string>()
-    for (let paths = [this.path]; paths.length > 0; ) {
+    for (let paths = [this.path]; paths.length > 0;) {
       for (const path of paths) found.add(path)
       await this.#read(paths)
       const below = await Promise.all(

@@ -142,7 +142,7 @@ export async function surveyFree(
     }
   }
   let candidates: IdentityCandidate[] = []
-  for (let due = local; due.length > 0; ) {
+  for (let due = local; due.length > 0;) {
     await Promise.all(due.map(survey))
     candidates = ranked([...readable.values()], options.votersOf)
     // A stored summary may be outdated. So a log that would be opened or deleted is read after all.

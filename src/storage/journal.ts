@@ -82,7 +82,7 @@ export function journalTail(file: Uint8Array | null, generation: number, last: Z
   if (file === null) return { ...tail(true), isMissing: true }
   const view = new DataView(file.buffer, file.byteOffset, file.length)
   let previous = last
-  for (let at = 0; at + HEADER_BYTES <= file.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= file.length;) {
     const end = at + HEADER_BYTES + view.getUint32(at)
     if (end === at + HEADER_BYTES) break
     if (end > file.length || checksum(file.subarray(at + 8, end)) !== view.getUint32(at + 4))

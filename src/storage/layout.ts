@@ -241,7 +241,7 @@ export class Layout {
       return this.planSweep()
     }
     let logFrom = this.#state.logFrom
-    for (let batch = this.#batches[this.#firstBatch]; batch !== undefined && batch.last <= dropUpTo; ) {
+    for (let batch = this.#batches[this.#firstBatch]; batch !== undefined && batch.last <= dropUpTo;) {
       logFrom = batch.last
       this.#entries -= countOf(batch)
       batch = this.#batches[++this.#firstBatch]

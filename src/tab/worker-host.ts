@@ -236,7 +236,7 @@ export class WorkerHost {
       // In the back/forward cache, this browser would suspend the worker with its Web Locks still
       // held, before any answer could arrive. So busy-wait briefly to let the worker send its last
       // messages, and then terminate it. Whatever it has not sent by then is lost, as in a crash.
-      for (const until = performance.now() + SUSPEND_HOLD_MS; performance.now() < until; );
+      for (const until = performance.now() + SUSPEND_HOLD_MS; performance.now() < until;);
       this.#endWorker()
       return { sent: Promise.resolve(), ended: Promise.resolve() }
     }
@@ -254,7 +254,7 @@ export class WorkerHost {
    */
   freeze(): void {
     void this.replica.freeze()
-    for (const until = performance.now() + FREEZE_HOLD_MS; performance.now() < until; );
+    for (const until = performance.now() + FREEZE_HOLD_MS; performance.now() < until;);
     this.terminate()
   }
 

@@ -162,7 +162,7 @@ export class FailureSpace {
 function takeOldest(queues: readonly QueueWithFailures[]): ReadonlyMap<QueueWithFailures, readonly TaskFacts[]> {
   const taken = new Map<QueueWithFailures, TaskFacts[]>()
   for (const { state } of queues) state.reviewJobs()
-  for (let count = 0; count < COLLECT_MAX; ) {
+  for (let count = 0; count < COLLECT_MAX;) {
     let oldest: { readonly queue: QueueWithFailures; readonly task: TaskFacts } | null = null
     for (const queue of queues) {
       const task = queue.state.oldestSpare()

@@ -22,7 +22,7 @@ export class PathLengths {
    */
   above(path: string, below: number = path.length): string | null {
     if (this.#counts.size === 0) return null
-    for (let at = below; at > 1; ) {
+    for (let at = below; at > 1;) {
       at = Math.max(1, path.lastIndexOf('/', at - 1))
       if (this.#counts.has(at)) return path.slice(0, at)
     }

@@ -87,7 +87,7 @@ class PendingNumbers {
 
   /** Drops the numbers up to `zxid`, whose txns are now applied. */
   applied(zxid: Zxid): void {
-    for (let one = this.#order[this.#firstPending]; one !== undefined && one.zxid <= zxid; ) {
+    for (let one = this.#order[this.#firstPending]; one !== undefined && one.zxid <= zxid;) {
       const numbers = this.#bySession.get(one.session)
       if (numbers?.delete(one.number) && numbers.size === 0) this.#bySession.delete(one.session)
       one = this.#order[++this.#firstPending]
@@ -202,7 +202,7 @@ export class Overlay {
   /** Drops the pending changes up to `zxid`, which are now applied to the state. */
   applied(zxid: Zxid): void {
     this.pendingNumbers.applied(zxid)
-    for (let step = this.#journal[this.#firstPending]; step !== undefined && step.zxid <= zxid; ) {
+    for (let step = this.#journal[this.#firstPending]; step !== undefined && step.zxid <= zxid;) {
       if ('path' in step) this.#forgetDraft(step.path, zxid)
       else this.#forgetSession(step.session, zxid)
       step = this.#journal[++this.#firstPending]

@@ -44,7 +44,7 @@ const seenBy = ({ page }: Puppet) =>
 const moveCursor = ({ page }: Puppet) =>
   page.evaluate(async (ms) => {
     const { cursors } = window.kept as { cursors: Cursors }
-    for (const end = performance.now() + ms; performance.now() < end; ) {
+    for (const end = performance.now() + ms; performance.now() < end;) {
       cursors.share({ x: Math.random(), y: Math.random() })
       await new Promise((resolve) => setTimeout(resolve, 1000 / 60))
     }
@@ -55,7 +55,7 @@ const timeWrites = ({ page }: Puppet, pause: number) =>
   page.evaluate(
     async (ms, between) => {
       const times: number[] = []
-      for (const end = performance.now() + ms; performance.now() < end; ) {
+      for (const end = performance.now() + ms; performance.now() < end;) {
         const began = performance.now()
         await window.keeper.setData('/written', 'x')
         times.push(performance.now() - began)

@@ -130,7 +130,7 @@ function playwrightChromium(): Chromium | null {
 async function npmChromium(): Promise<Chromium | null> {
   let folder: string
   try {
-    folder = join(dirname(createRequire(import.meta.url).resolve('@sparticuz/chromium')), '../..')
+    folder = join(dirname(createRequire(import.meta.url).resolve('@sparticuz/chromium')), '..')
   } catch {
     return null
   }

@@ -14,7 +14,7 @@ export async function linkFrom(page: Page, button: string, pattern: RegExp): Pro
 /** Returns the files of an uncompressed ZIP file, as its central directory lists them. */
 function unzip(zip: Buffer): Map<string, Buffer> {
   const files = new Map<string, Buffer>()
-  for (let at = zip.readUInt32LE(zip.length - 6); zip.readUInt32LE(at) === 0x02014b50; ) {
+  for (let at = zip.readUInt32LE(zip.length - 6); zip.readUInt32LE(at) === 0x02014b50;) {
     const nameEnd = at + 46 + zip.readUInt16LE(at + 28)
     const header = zip.readUInt32LE(at + 42)
     const start = header + 30 + zip.readUInt16LE(header + 26) + zip.readUInt16LE(header + 28)

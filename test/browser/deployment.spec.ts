@@ -34,7 +34,7 @@ test('a page that was loaded before a deployment, and opens its keeper after it,
 async function deployAgain(page: Page): Promise<string[]> {
   await page.evaluate(async () => {
     const loaded = (): string[] => performance.getEntriesByType('resource').map(({ name }) => name)
-    for (let seen = 0; seen < loaded().length || !loaded().join().includes('queue-chunk'); ) {
+    for (let seen = 0; seen < loaded().length || !loaded().join().includes('queue-chunk');) {
       seen = loaded().length
       await new Promise((resolve) => setTimeout(resolve, 2000))
     }

@@ -81,7 +81,7 @@ test('the leader crashes amid writes: another leads, nothing acknowledged is los
   })
 
   const writing = writer.evaluate(async () => {
-    for (let n = 0; n < 500; ) {
+    for (let n = 0; n < 500;) {
       const name = `/w/${String(n).padStart(4, '0')}`
       try {
         await window.keeper.create(name, String(n))

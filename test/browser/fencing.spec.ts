@@ -25,7 +25,7 @@ const untilJournaled = (page: Page): Promise<void> =>
     const root = await navigator.storage.getDirectory()
     const read = async () => (await (await root.getFileHandle(`tabkeeper-${ensembleId}-${replica}`)).getFile()).text()
     const text = crypto.randomUUID()
-    for (const end = performance.now() + 30_000; performance.now() < end; ) {
+    for (const end = performance.now() + 30_000; performance.now() < end;) {
       await window.keeper.setData('/w', text)
       if ((await read().catch(() => '')).includes(text)) return
     }

@@ -34,7 +34,7 @@ test('pages of one browser share a file on its disk for as long as its task is t
   await one.evaluate((paths) => Promise.all(paths.map((path) => window.page.keep(10, path))), small)
   const least = other.evaluate(async () => {
     const seen: number[] = []
-    for (const until = Date.now() + 30_000; Date.now() < until; ) {
+    for (const until = Date.now() + 30_000; Date.now() < until;) {
       const { count, bytes } = (await window.page.keeper.inspect()).files
       seen.push(bytes)
       if (count === 1) break

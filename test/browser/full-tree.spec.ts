@@ -27,7 +27,7 @@ test('under a cap on memory, a page that adds without end is refused, drains its
     const refusal = await page.evaluate(async () => {
       const queue = window.keeper.queue('q')
       await queue.configure({ keep: 0 })
-      for (let waiting = 0; ; ) {
+      for (let waiting = 0; ;) {
         const adds = await Promise.allSettled(Array.from({ length: 200 }, (_, at) => queue.add('count', waiting + at)))
         const errors = adds.flatMap((add) => (add.status === 'rejected' ? [add.reason] : []))
         waiting += adds.length - errors.length

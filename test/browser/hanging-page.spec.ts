@@ -10,7 +10,7 @@ test('a page whose main thread hangs for longer than its session timeout keeps i
     await window.keeper.create('/held/here', null, { mode: 'ephemeral' })
   })
   const hung = hanging.evaluate(() => {
-    for (const until = performance.now() + 7000; performance.now() < until; );
+    for (const until = performance.now() + 7000; performance.now() < until;);
     return window.keeper.state
   })
   for (let i = 0; i < 5; i++) {

@@ -68,7 +68,7 @@ for (const count of [1, 3]) {
       const pages = await tabs(count)
       for (const page of pages) await open(page, 'locks', LONG_SESSION)
       let played = 0
-      const agrees = fc.asyncProperty(programs(count), async (steps) => {
+      const agrees = fc.property(programs(count), async (steps) => {
         // New names, so that the first requests have to create their queues.
         const prefix = `${++played}:`
         const expected = await play(pages, 'navigator', prefix, steps)
@@ -78,7 +78,7 @@ for (const count of [1, 3]) {
         expect(await play(pages, 'keeper', prefix, steps)).toEqual(expected)
       })
       // A failure that depends on timing does not shrink reliably.
-      await fc.assert(agrees, { numRuns, seed, endOnFailure: true, includeErrorInReport: true })
+      await fc.assert(agrees, { numRuns, seed, endOnFailure: true })
     })
   }
 }

@@ -144,7 +144,7 @@ test('on a phone, a visible tab is not evicted while its worker is busy, as when
   await pause(3000)
   const [worker] = busy.page.workers()
   const blocked = worker?.evaluate(() => {
-    for (const end = performance.now() + 8000; performance.now() < end; );
+    for (const end = performance.now() + 8000; performance.now() < end;);
   })
   await Promise.all([blocked, openKeeper(other, 'tabs', LONG)])
   expect([await count(other), await count(busy)]).toEqual([1, 2])

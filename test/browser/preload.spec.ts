@@ -14,7 +14,7 @@ const CHUNKS = [
 async function loadedChunks(page: Page): Promise<string[]> {
   const names = await page.evaluate(async () => {
     const loaded = (): string[] => performance.getEntriesByType('resource').map(({ name }) => name)
-    for (let seen = 0; seen < loaded().length; ) {
+    for (let seen = 0; seen < loaded().length;) {
       seen = loaded().length
       await new Promise((resolve) => setTimeout(resolve, 1500))
     }

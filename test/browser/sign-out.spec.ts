@@ -236,7 +236,7 @@ test('the user signs out although localStorage is full', async ({ tabs }) => {
   const note = await page?.evaluate(async () => {
     const { Keeper } = window.tabkeeper
     await (await Keeper.open({ ensemble: 'notes' })).cell('note').set('private')
-    for (let size = 2 ** 23, key = 0; size >= 1; ) {
+    for (let size = 2 ** 23, key = 0; size >= 1;) {
       try {
         localStorage.setItem(String(key++), 'x'.repeat(size))
       } catch {

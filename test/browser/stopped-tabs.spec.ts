@@ -118,7 +118,7 @@ test('a hidden tab whose main thread is blocked keeps its session and its lock',
   const session = await sessionOf(holder)
   await pause(2000)
   await holder.page.evaluate((ms) => {
-    for (const until = Date.now() + ms; Date.now() < until; );
+    for (const until = Date.now() + ms; Date.now() < until;);
   }, LONG_MS)
   await pause(1500)
   expect([await sessionOf(holder), await lockOf(holder), await lockOf(other)]).toEqual([session, 'held', 'waiting'])

@@ -39,7 +39,7 @@ test('handlers that compute in the page run once each, also if one blocks it for
         spin(ms: number, { id, attempt, token }) {
           // The start of a prefetched lease has raised its version.
           runs.push(`${id} ${attempt} ${token.version > 0 ? 'prefetched' : 'ordinary'}`)
-          for (const end = performance.now() + ms; performance.now() < end; );
+          for (const end = performance.now() + ms; performance.now() < end;);
         },
       })
     })

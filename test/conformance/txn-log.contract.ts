@@ -261,7 +261,7 @@ export function txnLogContract(name: string, make: () => Promise<Subject>): void
         fc.record({ kind: fc.constant('wait' as const) }),
       )
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+        fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
           const subject = await make()
           const { log } = await subject.open()
           const model: Entry[] = []

@@ -55,44 +55,48 @@ function happens(stage: Stage, { what, a, b }: Happening): void {
   else if (what === 'settle') stage.settle()
 }
 
-test.each([3, 5])('of %d voters, a majority that is left finds a leader within fifteen seconds and commits', (size) => {
-  fc.assert(
-    fc.property(fc.array(happening, { maxLength: 60 }), fc.nat(4), fc.nat(4), (happenings, first, second) => {
-      const stage = founded(size)
-      for (const one of happenings) happens(stage, one)
-      // A minority is gone for good. The others thaw, restart and link to each other again. Links
-      // that exist stay.
-      const ids = [...stage.actors.keys()]
-      const gone = new Set([first, second].slice(0, (size - 1) / 2).map((n) => ids[n % size]))
-      for (const actor of stage.actors.values()) {
-        stage.thaw(actor)
-        if (gone.has(actor.options.id)) {
-          if (actor.peer !== null) stage.crash(actor, 0)
-        } else if (actor.peer === null) stage.start(actor)
-      }
-      const left = ids.filter((id) => !gone.has(id))
-      for (const [i, a] of left.entries()) for (const b of left.slice(i + 1)) if (!stage.linked(a, b)) stage.open(a, b)
-      const pass = (ms: number): void => {
-        for (let t = 0; t < ms; t += 50) {
-          stage.settle()
-          stage.tick(50)
+test.each([3, 5])(
+  'of %d voters, a majority that is left finds a leader within fifteen seconds and commits',
+  async (size) => {
+    await fc.assert(
+      fc.property(fc.array(happening, { maxLength: 60 }), fc.nat(4), fc.nat(4), (happenings, first, second) => {
+        const stage = founded(size)
+        for (const one of happenings) happens(stage, one)
+        // A minority is gone for good. The others thaw, restart and link to each other again. Links
+        // that exist stay.
+        const ids = [...stage.actors.keys()]
+        const gone = new Set([first, second].slice(0, (size - 1) / 2).map((n) => ids[n % size]))
+        for (const actor of stage.actors.values()) {
+          stage.thaw(actor)
+          if (gone.has(actor.options.id)) {
+            if (actor.peer !== null) stage.crash(actor, 0)
+          } else if (actor.peer === null) stage.start(actor)
         }
-      }
-      pass(15_000)
-      const leaders = left.filter((id) => {
-        const role = stage.actor(id).peer?.role
-        return role?.kind === 'leading' && role.phase === 'broadcast'
-      })
-      expect(leaders.length, stage.states().join('\n')).toBe(1)
-      const leader = stage.actor(leaders[0] as ReplicaId)
-      stage.turn(leader, [{ kind: 'requested', requests: [new TextEncoder().encode('last')] }])
-      pass(500)
-      for (const id of left) expect(stage.actor(id).applied, stage.states().join('\n')).toEqual(leader.applied)
-      expect(leader.applied.at(-1)).toBe('last')
-    }),
-    { numRuns: cases({ ci: 100, nightly: 400 }) },
-  )
-})
+        const left = ids.filter((id) => !gone.has(id))
+        for (const [i, a] of left.entries())
+          for (const b of left.slice(i + 1)) if (!stage.linked(a, b)) stage.open(a, b)
+        const pass = (ms: number): void => {
+          for (let t = 0; t < ms; t += 50) {
+            stage.settle()
+            stage.tick(50)
+          }
+        }
+        pass(15_000)
+        const leaders = left.filter((id) => {
+          const role = stage.actor(id).peer?.role
+          return role?.kind === 'leading' && role.phase === 'broadcast'
+        })
+        expect(leaders.length, stage.states().join('\n')).toBe(1)
+        const leader = stage.actor(leaders[0] as ReplicaId)
+        stage.turn(leader, [{ kind: 'requested', requests: [new TextEncoder().encode('last')] }])
+        pass(500)
+        for (const id of left) expect(stage.actor(id).applied, stage.states().join('\n')).toEqual(leader.applied)
+        expect(leader.applied.at(-1)).toBe('last')
+      }),
+      { numRuns: cases({ ci: 100, nightly: 400 }) },
+    )
+  },
+)
 
 test('of five voters one is elected whatever links are missing, if one of them has links to a majority', () => {
   const pairs = [1, 2, 3, 4, 5].flatMap((a) => [1, 2, 3, 4, 5].flatMap((b) => (a < b ? [[a, b] as const] : [])))
@@ -128,36 +132,39 @@ function canLead(stage: Stage, id: ReplicaId): boolean {
   return config?.voters.includes(id) === true && hasQuorum(config, follows)
 }
 
-test.each([3, 5])('of %d voters one leads whatever happened and whatever links are missing, if one can', (size) => {
-  const paths = fc.array(fc.boolean(), { minLength: 10, maxLength: 10 })
-  fc.assert(
-    fc.property(fc.array(happening, { maxLength: 50 }), paths, fc.nat(size * 2), (happenings, path, gone) => {
-      const stage = founded(size)
-      for (const one of happenings) happens(stage, one)
-      const ids = [...stage.actors.keys()]
-      for (const [i, actor] of [...stage.actors.values()].entries()) {
-        stage.thaw(actor)
-        if (i === gone && actor.peer !== null) stage.crash(actor, 0)
-        else if (i !== gone && actor.peer === null) stage.start(actor)
-      }
-      const there = ids.filter((id) => stage.actor(id).peer !== null)
-      const pairs = ids.flatMap((a, i) => ids.slice(i + 1).map((b) => [a, b] as const))
-      for (const [i, [a, b]] of pairs.entries()) {
-        if (path[i] !== true) stage.close(a, b, 'no path')
-        else if (there.includes(a) && there.includes(b) && !stage.linked(a, b)) stage.open(a, b)
-      }
-      stage.settle()
-      if (!there.some((id) => canLead(stage, id))) return
-      for (let t = 0; t < 25_000; t += 50) {
+test.each([3, 5])(
+  'of %d voters one leads whatever happened and whatever links are missing, if one can',
+  async (size) => {
+    const paths = fc.array(fc.boolean(), { minLength: 10, maxLength: 10 })
+    await fc.assert(
+      fc.property(fc.array(happening, { maxLength: 50 }), paths, fc.nat(size * 2), (happenings, path, gone) => {
+        const stage = founded(size)
+        for (const one of happenings) happens(stage, one)
+        const ids = [...stage.actors.keys()]
+        for (const [i, actor] of [...stage.actors.values()].entries()) {
+          stage.thaw(actor)
+          if (i === gone && actor.peer !== null) stage.crash(actor, 0)
+          else if (i !== gone && actor.peer === null) stage.start(actor)
+        }
+        const there = ids.filter((id) => stage.actor(id).peer !== null)
+        const pairs = ids.flatMap((a, i) => ids.slice(i + 1).map((b) => [a, b] as const))
+        for (const [i, [a, b]] of pairs.entries()) {
+          if (path[i] !== true) stage.close(a, b, 'no path')
+          else if (there.includes(a) && there.includes(b) && !stage.linked(a, b)) stage.open(a, b)
+        }
         stage.settle()
-        stage.tick(50)
-      }
-      const leads = there.some((id) => {
-        const role = stage.actor(id).peer?.role
-        return role?.kind === 'leading' && role.phase === 'broadcast'
-      })
-      expect(leads, stage.states().join('\n')).toBe(true)
-    }),
-    { numRuns: cases({ ci: 75, nightly: 300 }) },
-  )
-})
+        if (!there.some((id) => canLead(stage, id))) return
+        for (let t = 0; t < 25_000; t += 50) {
+          stage.settle()
+          stage.tick(50)
+        }
+        const leads = there.some((id) => {
+          const role = stage.actor(id).peer?.role
+          return role?.kind === 'leading' && role.phase === 'broadcast'
+        })
+        expect(leads, stage.states().join('\n')).toBe(true)
+      }),
+      { numRuns: cases({ ci: 75, nightly: 300 }) },
+    )
+  },
+)

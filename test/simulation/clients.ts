@@ -223,7 +223,7 @@ export class Clients {
    * full timeout again, as ZooKeeper's leaders do.
    */
   async #untilExpired(): Promise<void> {
-    for (let epoch = -1; epoch !== highestEpoch(this.#scene.nodes); ) {
+    for (let epoch = -1; epoch !== highestEpoch(this.#scene.nodes);) {
       epoch = highestEpoch(this.#scene.nodes)
       await new Promise<void>((resolve) => this.#world.after(20_000, null, resolve))
     }

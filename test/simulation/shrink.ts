@@ -98,10 +98,10 @@ export async function shrink(
     return true
   }
 
-  for (let pieces = 2; ; ) {
+  for (let pieces = 2; ;) {
     const size = Math.ceil((best.part.only?.length ?? 0) / pieces)
     let less = false
-    for (let at = 0; at < (best.part.only?.length ?? 0); ) {
+    for (let at = 0; at < (best.part.only?.length ?? 0);) {
       const only = best.part.only ?? []
       if (await try_({ ...best.part, only: [...only.slice(0, at), ...only.slice(at + size)] })) less = true
       else at += size

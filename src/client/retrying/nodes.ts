@@ -131,7 +131,7 @@ export async function readNodes(
 ): Promise<void> {
   let size = BATCH_MIN
   let limit = BATCH_MAX
-  for (let from = 0; from < paths.length; ) {
+  for (let from = 0; from < paths.length;) {
     const batch = paths.slice(from, from + size)
     const read = async (path: string, i: number): Promise<void> => {
       const node = await readNode(client, path)

@@ -44,7 +44,7 @@ function recordEnd(log: Buffer, at: number): number | null {
  */
 function damagedAt(log: Buffer): number | null {
   let firstBad: number | null = null
-  for (let at = 0; at < log.length; ) {
+  for (let at = 0; at < log.length;) {
     const beginsWrite = log[at + 6] === FULL || log[at + 6] === FIRST
     // After a bad record the lengths cannot be trusted, so try every offset as the start of a
     // write.

@@ -54,7 +54,7 @@ export function bridge(page: WebSocket, terms: BridgeTerms): void {
 
 /** Tries the servers in a random order, and silent ones last. Rejects if none can be reached. */
 async function dial(upstreams: readonly Upstream[]): Promise<{ upstream: Upstream; server: TcpPipe }> {
-  for (let untried = upstreams; ; ) {
+  for (let untried = upstreams; ;) {
     const ranks = untried.map(({ rank }) => rank)
     const best = Math.min(...ranks)
     const choice = untried.filter((_, at) => ranks[at] === best)

@@ -196,7 +196,7 @@ async function* pages(
   query: (text: string, values: unknown[]) => Promise<readonly Row[]>,
 ): AsyncGenerator<StoreEntry> {
   let last: string | null = null
-  for (let limit: number = PAGE.first; ; ) {
+  for (let limit: number = PAGE.first; ;) {
     const above: string = last === null || reverse ? '>=' : '>'
     const rows: readonly Row[] = await query(
       `SELECT key, value FROM tabkeeper WHERE key ${above} $1 AND key < $2 ORDER BY key ${reverse ? 'DESC' : ''} LIMIT $3`,

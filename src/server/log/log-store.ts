@@ -693,7 +693,7 @@ export class LogStore {
   /** Reads the whole log, and marks the first missing block as damaged. */
   async #findHole(open: OpenLog): Promise<void> {
     const log = open.log ?? emptyLog()
-    for (let from = log.first; from < log.next; ) {
+    for (let from = log.first; from < log.next;) {
       const { blocks, damaged } = await readForward(this.#store, open.id, log, from, ANSWER_BYTES)
       if (damaged !== null) return this.#markDamaged(open, damaged)
       from += blocks.length

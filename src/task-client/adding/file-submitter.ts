@@ -83,7 +83,7 @@ export class FileSubmitter {
       if (joined !== null) return joined
     }
     const steps = new FileSteps(input.files, options.onProgress)
-    for (let attempt = 1; ; ) {
+    for (let attempt = 1; ;) {
       const session = pinSession(context)
       // Concurrent calls with the same Blob share its upload, which is reference-counted.
       const files = input.files.map(({ content }) => SharedFile.use({ ...session, files: store }, content))

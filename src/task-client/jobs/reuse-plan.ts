@@ -49,7 +49,7 @@ export function planReuse<Task extends EarlierTask>(
   const results = new Map<string | null, Omit<Piece<Task>, 'count'>>()
   for (const task of earlier) for (const [from, key] of task.keys.entries()) results.set(key, { task, from })
   const planned: ReusingTask<Task>[] = []
-  for (let first = 0; first < wanted.length; ) {
+  for (let first = 0; first < wanted.length;) {
     const result = results.get(wanted[first] ?? null)
     if (result === undefined) {
       first++

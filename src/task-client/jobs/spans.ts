@@ -20,7 +20,7 @@ export function union(spans: readonly Span[]): readonly Span[] {
 /** Returns the position of the first span that ends after this index. */
 function search(spans: readonly Span[], index: number): number {
   let low = 0
-  for (let high = spans.length; low < high; ) {
+  for (let high = spans.length; low < high;) {
     const middle = (low + high) >> 1
     if ((spans[middle] as Span)[1] > index) high = middle
     else low = middle + 1

@@ -99,8 +99,7 @@ export async function* resultStream<Result extends ItemResult<unknown>>(
 ): AsyncGenerator<Result, void, undefined> {
   const { yielded = new Set<number>() } = options
   // A task that runs again may do so after `follow` has ended, and a batch may then split.
-  for (let end = 'replaced'; end === 'replaced'; )
-    end = yield* onePass<Result>(context, paths, follow, options, yielded)
+  for (let end = 'replaced'; end === 'replaced';) end = yield* onePass<Result>(context, paths, follow, options, yielded)
 }
 
 type DoneTask = EndedTask & { readonly record: TaskRecord }

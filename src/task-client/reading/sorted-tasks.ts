@@ -55,7 +55,7 @@ export class SortedTasks {
 
   #placeOf(task: TaskFacts): number {
     let low = 0
-    for (let high = this.tasks.length; low < high; ) {
+    for (let high = this.tasks.length; low < high;) {
       const middle = (low + high) >>> 1
       if (this.#compare(this.tasks[middle] as TaskFacts, task) < 0) low = middle + 1
       else high = middle

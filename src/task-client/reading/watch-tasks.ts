@@ -43,8 +43,7 @@ export function watchTasks(
  * @internal
  */
 export type WatchedReport =
-  | { readonly report: TaskReport; readonly run: string }
-  | { readonly report: null; readonly error: unknown }
+  { readonly report: TaskReport; readonly run: string } | { readonly report: null; readonly error: unknown }
 
 /** Implements `queue.watchReport`. */
 export function watchReport(

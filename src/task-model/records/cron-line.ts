@@ -116,7 +116,7 @@ class CronLine {
       from -= before - from
     }
     // Binary search for the latest one. Invariant: no occurrence lies between `end` and `before`.
-    for (let end = before; this.after(found) < before; ) {
+    for (let end = before; this.after(found) < before;) {
       const middle = Math.floor((found + end) / 2)
       const next = this.after(middle)
       if (next < before) found = next
@@ -126,14 +126,9 @@ class CronLine {
   }
 }
 
-/**
- * Corrects Croner's error messages, which count days and months from 0 although expressions count
- * from 1.
- */
+/** Returns Croner's error message without the name of its class. */
 const messageOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error))
-    .replace(/^Cron(Pattern)?: /, '')
-    .replace(/(?<=for (?:day|month): )-?\d+$/, (value) => String(Number(value) + 1))
+  (error instanceof Error ? error.message : String(error)).replace(/^Cron(Pattern)?: /, '')
 
 /** True if this device knows the time zone. */
 export function isZone(tz: unknown): tz is string {

@@ -25,8 +25,7 @@ export const idOfRange = ({ prefix, first, count }: Omit<ItemRange, 'job'>): str
 
 /** Parses the id of a job's task. Returns null if the id has another format. */
 export function parseRange(id: string): ItemRange | null {
-  const [, prefix, job = '', first, count = 1] =
-    /^((.+):(?:tk_)?[0-9a-f]{8}:)(\d{1,15})(?:-(\d{1,4}))?$/.exec(id) ?? []
+  const [, prefix, job = '', first, count = 1] = /^((.+):(?:tk_)?[0-9a-f]{8}:)(\d{1,15})(?:-(\d{1,4}))?$/.exec(id) ?? []
   return prefix === undefined ? null : { job, prefix, first: Number(first), count: Number(count) }
 }
 

@@ -383,7 +383,7 @@ export function application({ library, options, linksNeedMainThread }: Settings)
       record({ kind: 'note', text: document.hidden ? 'busy while hidden' : 'busy' })
       if (linksNeedMainThread) stop('blocked')
       endWatch()
-      for (const end = performance.now() + ms; performance.now() < end; );
+      for (const end = performance.now() + ms; performance.now() < end;);
       beginWatch()
       wake('unblocked')
     },

@@ -111,7 +111,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     })
     const isLost = holder.do(async (keeper, ms) => {
       const hold: Awaited<ReturnType<typeof keeper.locks.acquire>> = Reflect.get(window, 'hold')
-      for (const end = performance.now() + ms; performance.now() < end; );
+      for (const end = performance.now() + ms; performance.now() < end;);
       await keeper.multi([hold.guard(), { op: 'create', path: '/after' }])
       return hold.signal.aborted
     }, sessionTimeout)

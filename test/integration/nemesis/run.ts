@@ -146,7 +146,7 @@ export async function run(cluster: Cluster, seed: number, seconds: number, names
     await cluster.start()
     let recovered = await one.recover()
     const failover = cluster.server instanceof PooledHost ? await one.failOver(cluster.server) : {}
-    for (const end = performance.now() + 1000 * seconds; recovered && performance.now() < end; ) {
+    for (const end = performance.now() + 1000 * seconds; recovered && performance.now() < end;) {
       await one.episode()
       recovered = await one.recover()
       await sleep(1500)

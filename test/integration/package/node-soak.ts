@@ -65,7 +65,7 @@ async function sample(pid: number, folder: string): Promise<Sample> {
     const path = join(folder, `${id}.heap`)
     rmSync(path, { force: true })
     process.kill(id, 'SIGUSR2')
-    for (const signal = AbortSignal.timeout(60_000); !existsSync(path); ) await sleep(50, null, { signal })
+    for (const signal = AbortSignal.timeout(60_000); !existsSync(path);) await sleep(50, null, { signal })
     return Math.round(Number(readFileSync(path, 'utf8')) / 1000)
   }
   const [child, ...more] = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number)

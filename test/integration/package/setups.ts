@@ -22,7 +22,7 @@ async function served(process: ChildProcess, url: string): Promise<Site> {
     const ended = new Promise((resolve) => process.once('exit', resolve))
     if (process.kill()) await ended
   }
-  for (const deadline = Date.now() + 30_000; ; ) {
+  for (const deadline = Date.now() + 30_000; ;) {
     if (
       await fetch(url).then(
         ({ ok }) => ok,

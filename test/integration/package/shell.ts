@@ -28,7 +28,7 @@ export class Shell {
 
   /** Resolves with the first group of the pattern once that was printed. */
   async prints(pattern: RegExp): Promise<string> {
-    for (const deadline = Date.now() + PATIENCE_MS; ; ) {
+    for (const deadline = Date.now() + PATIENCE_MS; ;) {
       const found = pattern.exec(this.#printed)
       if (found !== null) return found[1] ?? found[0]
       const ended = await Promise.race([

@@ -88,7 +88,7 @@ export class Client {
   /** Reads the blocks from `from` to the log's end, without their numbers and first tags. */
   async read(from = 0): Promise<Buffer[]> {
     const blocks: Buffer[] = []
-    for (let asked = -1; asked < blocks.length; ) {
+    for (let asked = -1; asked < blocks.length;) {
       asked = blocks.length
       this.#request(READ, from + asked)
       for (let message = await this.next(); message.type !== 'read'; message = await this.next()) {

@@ -127,7 +127,7 @@ test.concurrent('through a pooler, no setting leaks, and a crash under load lose
   const confirmed = stores.map(() => 0)
   const writing = Promise.allSettled(
     stores.map(async (store, i) => {
-      for (let n = 0; await store.swap({ key: `n${i}`, expected: n ? `${n}` : null, value: `${n + 1}` }); )
+      for (let n = 0; await store.swap({ key: `n${i}`, expected: n ? `${n}` : null, value: `${n + 1}` });)
         confirmed[i] = ++n
     }),
   )

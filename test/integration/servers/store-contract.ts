@@ -61,7 +61,7 @@ export const STORE_CONTRACT: Readonly<Record<string, (a: Store, b: Store, key: s
 
   async 'loses no increment of racing writers'(a, b, key) {
     const increment = async (store: Store, counter: string): Promise<void> => {
-      for (let left = 15; left > 0; ) {
+      for (let left = 15; left > 0;) {
         const expected = await at(store, counter)
         if (await store.swap({ key: counter, expected, value: String(Number(expected) + 1) })) left -= 1
       }

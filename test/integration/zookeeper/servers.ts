@@ -96,7 +96,7 @@ async function running(child: ChildProcess, port: number): Promise<Running> {
   const quit = (): void => void child.kill('SIGKILL')
   process.once('exit', quit)
   void exit.then(() => process.off('exit', quit))
-  for (const deadline = Date.now() + PATIENCE_MS; Date.now() < deadline && child.exitCode === null; ) {
+  for (const deadline = Date.now() + PATIENCE_MS; Date.now() < deadline && child.exitCode === null;) {
     if (await answers(port))
       return { port, process: child, stop: () => end('SIGTERM'), kill: async () => void (await end('SIGKILL')) }
     await new Promise((resolve) => setTimeout(resolve, 30))

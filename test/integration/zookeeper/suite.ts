@@ -63,7 +63,7 @@ async function inFolder(connector: Connector, test: (stage: Stage) => Promise<vo
 }
 
 async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  for (const deadline = Date.now() + 10_000; !(await isSo()); ) {
+  for (const deadline = Date.now() + 10_000; !(await isSo());) {
     if (Date.now() > deadline) throw new Error(`never: ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }

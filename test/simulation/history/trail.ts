@@ -22,8 +22,7 @@ export interface Call {
 }
 
 export type Arrival =
-  | { readonly kind: 'reply'; readonly call: Call }
-  | (Stamp & WatchReport & { readonly kind: 'watch' })
+  { readonly kind: 'reply'; readonly call: Call } | (Stamp & WatchReport & { readonly kind: 'watch' })
 
 /** One connection of a session, from the attempt to its end. */
 export interface Connection {

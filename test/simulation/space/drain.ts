@@ -149,7 +149,7 @@ export class DrainRun {
       quota.bytes += taken
       await time.advance(10_000)
     }
-    for (let before = -1; sent.size < added; ) {
+    for (let before = -1; sent.size < added;) {
       if (sent.size === before) throw new Error(`only ${sent.size} of ${added} tasks have run`)
       before = sent.size
       // Under a rate, held tasks resume late.

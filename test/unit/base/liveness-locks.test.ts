@@ -5,8 +5,8 @@ import { fc } from '../../fixtures/fast-check.ts'
 
 const ensemble = 'a1'.repeat(16) as EnsembleId
 
-it('a lock name identifies its session', () => {
-  fc.assert(
+it('a lock name identifies its session', async () => {
+  await fc.assert(
     fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), (id) => {
       const session = id as SessionId
       const hex = sessionToHex(session)

@@ -16,8 +16,8 @@ import { fc } from '../../fixtures/fast-check.ts'
 const epoch = fc.oneof(fc.nat(EPOCH_MAX), fc.constantFrom(0, 1, EPOCH_MAX))
 const counter = fc.oneof(fc.nat(COUNTER_MAX), fc.constantFrom(0, 1, COUNTER_MAX))
 
-test('a zxid has the epoch and the counter that it was made of, at both ends of their ranges', () => {
-  fc.assert(
+test('a zxid has the epoch and the counter that it was made of, at both ends of their ranges', async () => {
+  await fc.assert(
     fc.property(epoch, counter, (e, c) => {
       const zxid = makeZxid(e, c)
       expect([epochOf(zxid), counterOf(zxid), isZxid(zxid)]).toEqual([e, c, true])
@@ -25,8 +25,8 @@ test('a zxid has the epoch and the counter that it was made of, at both ends of 
   )
 })
 
-test('`<` orders zxids by epoch, then by counter', () => {
-  fc.assert(
+test('`<` orders zxids by epoch, then by counter', async () => {
+  await fc.assert(
     fc.property(epoch, counter, epoch, counter, (e1, c1, e2, c2) => {
       expect(makeZxid(e1, c1) < makeZxid(e2, c2)).toBe(e1 !== e2 ? e1 < e2 : c1 < c2)
     }),

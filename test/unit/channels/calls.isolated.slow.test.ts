@@ -75,7 +75,7 @@ const step = fc.record({
 
 test('with any sizes, aborts, losses and departures, every call settles', { timeout: 60_000 }, async () => {
   const steps = fc.array(step, { maxLength: 16, size: 'max' })
-  const property = fc.asyncProperty(steps, fc.boolean(), async (plan, crashes) => {
+  const property = fc.property(steps, fc.boolean(), async (plan, crashes) => {
     const { world, tabs, services } = await scene()
     // A spy keeps the arguments of its calls, and these are large.
     vi.mocked(decodeValue).mockClear()

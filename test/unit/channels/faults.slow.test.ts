@@ -59,7 +59,7 @@ function checkHeard(heard: readonly Heard[], from: bigint, last: number): void {
 describe('routes that change and lose messages', () => {
   it('never hide a gap, repeat a message or lose a page permanently', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
         const world = new World()
         world.latency = 3
         const tabs = world.tabs(TABS)

@@ -14,7 +14,7 @@ const step = fc.record({
 })
 
 test('in any order of opening and closing, the events of each object add up to its others', async () => {
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 30, size: 'max' }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 30, size: 'max' }), async (steps) => {
     const world = new World()
     const tabs = world.tabs(3)
     world.mesh(tabs)

@@ -72,7 +72,7 @@ describe('connecting', () => {
   test('if a server does not answer in time, the next one gets more time, because the links may be slow', async () => {
     const { client, server, clock } = await stage({ sessionTimeout: 6000 })
     const times: number[] = []
-    for (let tries = server.connections.length; times.length < 6; ) {
+    for (let tries = server.connections.length; times.length < 6;) {
       const began = clock.now()
       while (server.connections.length === tries) await clock.advance(100)
       tries = server.connections.length

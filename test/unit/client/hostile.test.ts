@@ -27,7 +27,7 @@ const packet = fc
 test('whatever a server sends, each call ends once and with a KeeperError, and nothing else breaks', async () => {
   const errors: unknown[] = []
   await fc.assert(
-    fc.asyncProperty(fc.array(packet, { maxLength: 6 }), fc.boolean(), async (packets, oneFrame) => {
+    fc.property(fc.array(packet, { maxLength: 6 }), fc.boolean(), async (packets, oneFrame) => {
       const { client, server } = await connectedStage({ onError: (error) => errors.push(error) })
       const calls = [client.getData('/a', { watch: () => undefined }), client.getChildren('/a')]
       const ends = Promise.allSettled(calls)

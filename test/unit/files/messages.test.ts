@@ -23,21 +23,21 @@ const word: fc.Arbitrary<Message> = fc.oneof(
   fc.record({ kind: fc.constant('progress' as const), tag, bytes: fc.nat() }),
 )
 
-it('reads what it has written', () => {
-  fc.assert(
+it('reads what it has written', async () => {
+  await fc.assert(
     fc.property(word, (one) => {
       expect(decodeMessage(encodeMessage(one))).toEqual(one)
     }),
   )
 })
 
-it('refuses all else with a DecodeError', () => {
+it('refuses all else with a DecodeError', async () => {
   const garbled = fc.tuple(word, fc.nat(), fc.nat(255)).map(([one, at, byte]) => {
     const text = encodeMessage(one).slice()
     text[at % text.length] = byte
     return text.subarray(0, text.length - (at % 3))
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(garbled, fc.uint8Array({ maxLength: 60 })), (some) => {
       try {
         decodeMessage(some)

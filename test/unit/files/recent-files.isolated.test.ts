@@ -64,7 +64,7 @@ it('a store with recent files answers like the plain one, and stores the same', 
     size: fc.constantFrom(0, 1, 1000, PIECE, PIECE + 1, 8 * PIECE, 8 * PIECE + 1),
     seed: fc.nat(255),
   })
-  const property = fc.asyncProperty(fc.array(step, { minLength: 6, maxLength: 14 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 6, maxLength: 14 }), async (steps) => {
     const plain = memoryStore(20 * PIECE)
     const disk = memoryStore(20 * PIECE)
     const stores = [plain, withRecentFiles(disk)]

@@ -12,8 +12,8 @@ const join = (all: readonly Uint8Array[]): Uint8Array => {
 const lists = (all: readonly Uint8Array[]): number[][] => all.map((packet) => Array.from(packet))
 
 describe('packets in a frame', () => {
-  test('come out as they went in', () => {
-    fc.assert(
+  test('come out as they went in', async () => {
+    await fc.assert(
       fc.property(packets, (all) => {
         expect(lists(splitPackets(join(all)))).toEqual(lists(all))
       }),
@@ -34,8 +34,8 @@ describe('packets in a frame', () => {
     expect(() => splitPackets(Uint8Array.of(0, 0, 0, 2, 1, 1), 1)).toThrow(DecodeError)
   })
 
-  test('a stream cut anywhere gives the same packets', () => {
-    fc.assert(
+  test('a stream cut anywhere gives the same packets', async () => {
+    await fc.assert(
       fc.property(packets, fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }), (all, cuts) => {
         const stream = join(all)
         const splitter = new PacketSplitter()

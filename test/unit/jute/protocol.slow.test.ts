@@ -29,8 +29,8 @@ const plain = (value: unknown): unknown =>
 const KINDS = Object.keys(responses) as ResponseKind[]
 
 describe('encoding round trips', () => {
-  test('requests', () => {
-    fc.assert(
+  test('requests', async () => {
+    await fc.assert(
       fc.property(xid, request, (id, asked) => {
         expect(plain(decodeRequest(encodeRequest(id, asked)))).toEqual(plain({ xid: id, request: asked }))
       }),
@@ -38,8 +38,8 @@ describe('encoding round trips', () => {
     )
   })
 
-  test.each(KINDS)('response to %s', (kind) => {
-    fc.assert(
+  test.each(KINDS)('response to %s', async (kind) => {
+    await fc.assert(
       fc.property(header, responses[kind], (head, response) => {
         const reply = decodeReply(encodeReply(head, kind, response as never))
         expect(reply.header).toEqual(head)
@@ -48,8 +48,8 @@ describe('encoding round trips', () => {
     )
   })
 
-  test('handshake', () => {
-    fc.assert(
+  test('handshake', async () => {
+    await fc.assert(
       fc.property(connectRequest, connectResponse, (hello, welcome) => {
         expect(plain(decodeConnectRequest(encodeConnectRequest(hello)))).toEqual(plain(hello))
         expect(plain(decodeConnectResponse(encodeConnectResponse(welcome)))).toEqual(plain(welcome))
@@ -79,8 +79,8 @@ describe('encoding round trips', () => {
     expect(decodeConnectRequest(bytes.subarray(0, -1))).toEqual({ ...hello, readOnly: false })
   })
 
-  test('events', () => {
-    fc.assert(
+  test('events', async () => {
+    await fc.assert(
       fc.property(event, (happened) => {
         const { header: head, body } = decodeReply(encodeEvent(happened, 77))
         expect(head).toEqual({ xid: -1, zxid: 77, err: 0 })
@@ -113,8 +113,8 @@ describe('malformed bytes', () => {
     return cut === null ? changed : changed.subarray(0, cut % (changed.length + 1))
   }
 
-  test('a mutated request is refused with DecodeError or is another request', () => {
-    fc.assert(
+  test('a mutated request is refused with DecodeError or is another request', async () => {
+    await fc.assert(
       fc.property(request, mutation, (asked, change) => {
         const bytes = mutate(encodeRequest(1, asked), change)
         survives(() => decodeRequest(bytes))
@@ -124,9 +124,9 @@ describe('malformed bytes', () => {
     )
   })
 
-  test('a mutated response is refused with DecodeError or is another response', () => {
+  test('a mutated response is refused with DecodeError or is another response', async () => {
     const any = fc.constantFrom(...KINDS).chain((kind) => fc.tuple(fc.constant(kind), responses[kind]))
-    fc.assert(
+    await fc.assert(
       fc.property(any, mutation, ([kind, response], change) => {
         const bytes = mutate(encodeReply({ xid: 1, zxid: 1, err: 0 }, kind, response as never), change)
         survives(() => decodeResponse(decodeReply(bytes).body, kind))

@@ -22,7 +22,7 @@ const invitation = {
 }
 
 describe('an invitation', () => {
-  it('can be read from its text and from a link', () => {
+  it('can be read from its text and from a link', async () => {
     const some = fc.record({
       ensemble: fc.string({ unit: 'grapheme', minLength: 1, maxLength: 40 }),
       id: fc.constant(id),
@@ -30,7 +30,7 @@ describe('an invitation', () => {
       secret: fc.option(fc.uint8Array({ minLength: 16, maxLength: 64 })),
       signaling: fc.array(fc.webUrl(), { maxLength: 3 }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(some, (one) => {
         const word = writeInvitation(one)
         expect(word).toMatch(/^tk1-[\w-]+$/)

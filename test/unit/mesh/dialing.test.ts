@@ -251,8 +251,8 @@ it('dials immediately when signaling is restored', () => {
   expect([asks(low.ticked(250)), asks(low.reached(500))]).toEqual([false, true])
 })
 
-it('connects every two members by one attempt, whatever signals are lost, late or repeated', () => {
-  fc.assert(
+it('connects every two members by one attempt, whatever signals are lost, late or repeated', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(99), { minLength: 50, maxLength: 200 }), (rolls) => {
       let roll = 0
       const draw = () => (rolls[roll++ % rolls.length] ?? 0) / 100

@@ -55,7 +55,7 @@ const requestStatus = (...lines: string[]): Promise<string> =>
   new Promise((resolve, reject) => {
     let answer = ''
     const socket = connect(proxy.address.port, HOST, () => socket.write([...lines, 'host: proxy', '', ''].join('\r\n')))
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       answer += chunk
       socket.destroy()
     })
@@ -74,7 +74,7 @@ async function open() {
   await expect.poll(() => sockets.length).toBeGreaterThan(before)
   const server = sockets.at(-1) as Socket
   const received: number[] = []
-  server.on('data', (chunk) => received.push(...chunk))
+  server.on('data', (chunk: Buffer) => received.push(...chunk))
   return { pipe, socket, frames, reasons, server, received }
 }
 
@@ -111,7 +111,7 @@ describe('frames', () => {
     const { pipe, server } = await open()
     server.removeAllListeners('data')
     let bytes = 0
-    server.on('data', (chunk) => {
+    server.on('data', (chunk: Buffer) => {
       bytes += chunk.length
     })
     const one = new Uint8Array(4 + 700_000)
@@ -144,7 +144,7 @@ describe('frames', () => {
     const { pipe, server } = await open()
     server.removeAllListeners('data')
     let bytes = 0
-    server.on('data', (chunk) => {
+    server.on('data', (chunk: Buffer) => {
       bytes += chunk.length
     })
     const frame = new Uint8Array(10_004)
@@ -173,7 +173,7 @@ describe('frames', () => {
     // The proxy and the sockets have taken some frames, and then no more.
     expect(sent).toBeLessThan(30)
     let bytes = 0
-    server.on('data', (chunk) => {
+    server.on('data', (chunk: Buffer) => {
       bytes += chunk.length
     })
     server.resume()
@@ -228,7 +228,7 @@ test.each(['stalls', 'hangs up'])('a server that %s instead of answering is trie
 
   answering.close()
   const received: number[] = []
-  zookeeper.on('connection', (socket) => socket.on('data', (chunk) => received.push(...chunk)))
+  zookeeper.on('connection', (socket) => socket.on('data', (chunk: Buffer) => received.push(...chunk)))
   ask(77)
   await expect.poll(() => received).toContain(77)
 })

@@ -45,7 +45,7 @@ test.each([
     }
     expect(pipe.report().outstanding).toBeLessThanOrEqual(one.read + 1)
     pipe.send(new Uint8Array(packet(0, 36)))
-    for (let answered = 0; answered < one.requests; ) {
+    for (let answered = 0; answered < one.requests;) {
       const until = pipe.report().received - 1
       while (answered < until) pipe.send(new Uint8Array(packet(++answered, 16)))
       await new Promise((resolve) => setImmediate(resolve))

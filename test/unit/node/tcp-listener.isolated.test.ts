@@ -61,10 +61,10 @@ const packetsAfter = (bytes: Buffer, count: number): Promise<readonly Buffer[]> 
   new Promise((resolve) => {
     let all = Buffer.alloc(0)
     const socket = connect(gateway.address.port, HERE.host, () => socket.write(bytes))
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       all = Buffer.concat([all, chunk])
       const packets: Buffer[] = []
-      for (let at = 0; at + 4 <= all.length; ) {
+      for (let at = 0; at + 4 <= all.length;) {
         const end = at + 4 + all.readInt32BE(at)
         if (end <= all.length) packets.push(all.subarray(at + 4, end))
         at = end

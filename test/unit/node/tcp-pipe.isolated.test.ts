@@ -56,7 +56,7 @@ describe('a TCP pipe', () => {
   test('sends bytes unchanged', async () => {
     const { pipe, peer } = await open()
     const received: number[] = []
-    peer.on('data', (chunk) => received.push(...chunk))
+    peer.on('data', (chunk: Buffer) => received.push(...chunk))
     pipe.send(new Uint8Array([0, 0, 0, 1, 9]))
     await expect.poll(() => received).toEqual([0, 0, 0, 1, 9])
   })

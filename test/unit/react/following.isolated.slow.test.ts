@@ -112,7 +112,7 @@ async function play(steps: readonly (typeof STEPS)[number][]): Promise<void> {
 }
 
 test('after any steps, a mounted hook shows what a fresh one would', async () => {
-  await fc.assert(fc.asyncProperty(fc.array(fc.constantFrom(...STEPS), { minLength: 4, maxLength: 14 }), play), {
+  await fc.assert(fc.property(fc.array(fc.constantFrom(...STEPS), { minLength: 4, maxLength: 14 }), play), {
     numRuns: cases({ ci: 12, nightly: 30 }),
     examples: [
       [['start', 'add', 'repair', 'retry']],

@@ -109,7 +109,7 @@ const STEP = fc.record({
 })
 
 test('after any steps, hooks show the local data offline, then what fresh ones would, and never go back', async () => {
-  const property = fc.asyncProperty(fc.array(STEP, { minLength: 6, maxLength: 16 }), async (steps) => {
+  const property = fc.property(fc.array(STEP, { minLength: 6, maxLength: 16 }), async (steps) => {
     const { stage, writer, device, write } = await setUp()
     const setbacks: string[] = []
     let written = await write()

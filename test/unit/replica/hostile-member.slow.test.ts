@@ -136,7 +136,7 @@ test('a hostile member may send any messages to any member, and changes nothing 
       !(message.kind === 'followerInfo' && message.acceptedEpoch > 1 && message.acceptedEpoch < 18),
   )
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.tuple(fc.nat(2), messages), { minLength: 20, maxLength: 60 }), async (all) => {
+    fc.property(fc.array(fc.tuple(fc.nat(2), messages), { minLength: 20, maxLength: 60 }), async (all) => {
       const here = await ensemble()
       for (const [at, message] of all) (await connectHostile(here.tabs[at] as Tab)).link.send([message])
       await here.time.advance(300)

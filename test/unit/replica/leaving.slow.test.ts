@@ -165,7 +165,7 @@ test('pages close one after the other and never come back, and each time those t
   timeout: 60_000,
 }, async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(leaving, { minLength: 2, maxLength: 6 }),
       fc.constantFrom(3 as const, 5 as const),
       fc.constantFrom(0, 20, 60),

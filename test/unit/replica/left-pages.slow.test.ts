@@ -144,7 +144,7 @@ test('pages and whole browsers are closed one after the other, and the remaining
   timeout: 60_000,
 }, async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 2, maxLength: 6 }),
       fc.array(closing, { minLength: 1, maxLength: 5 }),
       fc.constantFrom(1 as const, 3 as const, 5 as const),

@@ -68,7 +68,7 @@ export class VirtualTime implements Clock {
 
   /** Advances until `done` returns true, for at most `ms` milliseconds. */
   async until(done: () => boolean, ms = 10_000): Promise<void> {
-    for (const end = this.#now + ms; !done(); ) {
+    for (const end = this.#now + ms; !done();) {
       if (this.#now >= end) throw new Error('the condition was not met in time')
       await this.advance(50)
     }

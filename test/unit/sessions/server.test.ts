@@ -281,8 +281,8 @@ describe('connections', () => {
     expect(pair.closed.get(3)).toBe('not serving')
   })
 
-  it('are closed on a malformed request, and other connections continue', () => {
-    fc.assert(
+  it('are closed on a malformed request, and other connections continue', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), fc.boolean(), (bytes, framed) => {
         const pair = new Pair()
         pair.session(1, 1)

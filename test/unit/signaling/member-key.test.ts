@@ -8,7 +8,7 @@ import { fc } from '../../fixtures/fast-check.ts'
 const ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n
 const bytesOf = (n: bigint, length: number): Uint8Array => fromHex(n.toString(16).padStart(2 * length, '0'))
 
-test('the public key is the one that OpenSSL computes, also for the smallest and the largest private key', () => {
+test('the public key is the one that OpenSSL computes, also for the smallest and the largest private key', async () => {
   const edges = [0n, 1n, 2n, ORDER - 3n, ORDER - 2n, ORDER - 1n, 2n ** 384n - 1n]
   const agrees = (seed: bigint): void => {
     const openSsl = createECDH('prime256v1')
@@ -16,7 +16,7 @@ test('the public key is the one that OpenSSL computes, also for the smallest and
     expect(toHex(memberPublicKey(bytesOf(seed, 48)))).toBe(openSsl.getPublicKey('hex'))
   }
   for (const seed of edges) agrees(seed)
-  fc.assert(fc.property(fc.bigInt({ min: 0n, max: 2n ** 384n - 1n }), agrees), { numRuns: 20 })
+  await fc.assert(fc.property(fc.bigInt({ min: 0n, max: 2n ** 384n - 1n }), agrees), { numRuns: 20 })
 })
 
 test('a client verifies what any holder of its secret signs, and nothing of another secret', async () => {

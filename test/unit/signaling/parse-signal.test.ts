@@ -76,9 +76,9 @@ describe('parseSignal', () => {
     expect(parseSignal({ ...head, kind: 'signal', to, attempt: 1, data: { type: 'candidate', candidate } })).toBeNull()
   })
 
-  it('never throws, whatever the input', () => {
-    fc.assert(fc.property(fc.anything(), (value) => parseSignal(value) === null))
-    fc.assert(
+  it('never throws, whatever the input', async () => {
+    await fc.assert(fc.property(fc.anything(), (value) => parseSignal(value) === null))
+    await fc.assert(
       fc.property(fc.constantFrom(...GOOD), fc.dictionary(fc.string(), fc.anything()), (signal, noise) => {
         parseSignal({ ...signal, ...noise })
       }),

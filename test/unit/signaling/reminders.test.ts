@@ -38,7 +38,7 @@ function server() {
     return socket
   }
   const pass = (ms: number): void => {
-    for (const end = now + ms; ; ) {
+    for (const end = now + ms; ;) {
       const [next] = [...timers].sort((a, b) => a.at - b.at)
       if (next === undefined || next.at > end) {
         now = end

@@ -89,7 +89,7 @@ describe('a seal', () => {
     const sealed = await made(a, offer(ann, bob))
     const whole = fromBase64(sealed.box) as Uint8Array
     await fc.assert(
-      fc.asyncProperty(fc.nat(whole.length * 8 - 1), async (bit) => {
+      fc.property(fc.nat(whole.length * 8 - 1), async (bit) => {
         const altered = whole.slice()
         altered[bit >> 3] = (altered[bit >> 3] as number) ^ (1 << (bit & 7))
         expect(await b.open({ ...sealed, box: toBase64(altered) })).toEqual({ kind: 'forged' })
@@ -159,8 +159,8 @@ describe('a seal', () => {
   })
 })
 
-it('each number is accepted once, and numbers below the window never are', () => {
-  fc.assert(
+it('each number is accepted once, and numbers below the window never are', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 2000 }), { maxLength: 400 }), (numbers) => {
       const seen = new ReplayWindow()
       const before = new Set<number>()

@@ -137,9 +137,9 @@ function retold(story: Story, { commits, shows }: Witness): History {
   return { log, sessions, settledSince: null, endedMs: 0 }
 }
 
-it('the checker refuses every history that no order of events explains, and accepts every explanation of an exhaustive search', () => {
+it('the checker refuses every history that no order of events explains, and accepts every explanation of an exhaustive search', async () => {
   const seen = { explained: 0, unexplained: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(act, { minLength: 1, maxLength: 8 }), (acts) => {
       const story = play(acts)
       const witness = search(plain(story), CLIENTS)

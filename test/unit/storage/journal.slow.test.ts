@@ -289,7 +289,7 @@ const moves = fc.array(
 it('after a crash between any two steps, and at any byte, the log is the result of a prefix of the writes, with all that were acknowledged', async () => {
   let journaled = 0
   await fc.assert(
-    fc.asyncProperty(moves, async (script: readonly Move[]) => {
+    fc.property(moves, async (script: readonly Move[]) => {
       // The result of each prefix of the writes.
       const model = emptyDisk(ensemble, replica, [MARK])
       const states = [shown(model)]

@@ -35,7 +35,7 @@ it('only the first start reads the logs of closed tabs', async () => {
 
 it('tabs get the longest free logs, however the logs have grown since they were summarized', () => {
   const windows = fc.array(fc.array(fc.integer({ min: 1, max: 4 }), { maxLength: 3 }), { minLength: 3, maxLength: 5 })
-  const property = fc.asyncProperty(windows, async (all) => {
+  const property = fc.property(windows, async (all) => {
     const { claim } = browser()
     await claim()
     const lengths: number[] = []

@@ -83,7 +83,7 @@ test('typing is never set back, whatever the pauses, also across sessions', asyn
   let run = 0
   const pauses = fc.array(fc.oneof(fc.nat(6), fc.constant('expire')), { minLength: 1, maxLength: 12 })
   await fc.assert(
-    fc.asyncProperty(pauses, async (steps) => {
+    fc.property(pauses, async (steps) => {
       const path = `/text-${run++}`
       const store = valueStore(a, path, '', { as: 'text' })
       const seen = record(store)

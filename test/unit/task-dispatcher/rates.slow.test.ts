@@ -8,8 +8,8 @@ import { QueueTabs } from '../tasks/queue-tabs.ts'
 const MINUTE = 60_000
 
 describe('a rate book', () => {
-  test('allows no more than `limit` starts in any `per` milliseconds, and nearly as many, whatever the rate', () => {
-    fc.assert(
+  test('allows no more than `limit` starts in any `per` milliseconds, and nearly as many, whatever the rate', async () => {
+    await fc.assert(
       fc.property(
         fc.record({ limit: fc.integer({ min: 1, max: 300 }), per: fc.integer({ min: 10, max: 100_000 }) }),
         fc.array(fc.tuple(fc.integer({ min: 0, max: 30 }), fc.constantFrom('', 'refused', 'next')), {

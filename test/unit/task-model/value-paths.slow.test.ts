@@ -35,7 +35,7 @@ describe.each(PLACES)('with handlers in a %s', (place) => {
   test('inputs, shared values, meta and results arrive unchanged, also on a page that opens later', async () => {
     await tabs.work(place, handlers)
     const { queue } = await tabs.page()
-    const values = samples(80)
+    const values = await samples(80)
     const few = values.slice(0, 12)
     const alone = few.map((value) => [value, undefined])
     const single = await tabs.until(Promise.all(few.map((value) => queue.add('echo', value))))
@@ -73,7 +73,7 @@ test.each(['page', 'Web Worker'] as const)(
   async (place) => {
     await tabs.work(place, handlers)
     const { queue } = await tabs.page()
-    const values = samples(40)
+    const values = await samples(40)
     const job = await tabs.until(queue.map('resume', values, { retry: { max: 1, backoff: 0 } }))
     expect(await tabs.until(job.result())).toEqual(values)
   },
@@ -83,7 +83,7 @@ test("a schedule's input arrives unchanged", async () => {
   const seen: unknown[] = []
   await tabs.work('page', () => ({ note: (input) => void seen.push(input) }))
   const { queue } = await tabs.page()
-  const [input] = samples(1)
+  const [input] = await samples(1)
   await tabs.until(queue.schedule('s', { every: 60_000 }, { name: 'note', input }))
   await tabs.pass(130_000)
   expect(seen.slice(0, 2)).toEqual([input, input])
@@ -143,8 +143,8 @@ test('a job whose Dates were stored as text, as 0.9 did, resumes with the same D
   expect(await tabs.until(job.result())).toEqual(stored.map((input: unknown) => [input, stored[1]]))
 })
 
-test("a guest's result takes at most a few times the size of its message", () => {
-  fc.assert(
+test("a guest's result takes at most a few times the size of its message", async () => {
+  await fc.assert(
     fc.property(datedValue, (value) => {
       const parcel = packResults([value])
       const arrived = unpackResults(parcel)[0]?.()

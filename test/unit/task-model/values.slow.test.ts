@@ -87,15 +87,15 @@ const { value: anything } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }))
 
-test('the fast check never mistakes another value for JSON, and terminates quickly on circular values', () => {
-  fc.assert(
+test('the fast check never mistakes another value for JSON, and terminates quickly on circular values', async () => {
+  await fc.assert(
     fc.property(anything, (value) => {
       if (!isPlainJson(value)) return
       expect(isDeepStrictEqual(JSON.parse(JSON.stringify(value)), expected(structuredClone(value)))).toBe(true)
     }),
     { numRuns: 1000 },
   )
-  fc.assert(fc.property(fc.jsonValue(), (value) => isPlainJson(value) || JSON.stringify(value).includes('0')))
+  await fc.assert(fc.property(fc.jsonValue(), (value) => isPlainJson(value) || JSON.stringify(value).includes('0')))
   const parent: { children: unknown[] } = { children: [] }
   for (let i = 0; i < 10; i++) parent.children.push({ parent, i })
   expect(isPlainJson(parent)).toBe(false)
@@ -103,8 +103,8 @@ test('the fast check never mistakes another value for JSON, and terminates quick
 })
 
 describe.each(Object.entries(WAYS))('a value as %s', (_, carry) => {
-  test('arrives as a structured clone would', () => {
-    fc.assert(
+  test('arrives as a structured clone would', async () => {
+    await fc.assert(
       fc.property(anything, (value) => {
         const arrived = carry(value)
         expect(isDeepStrictEqual(arrived, expected(structuredClone(value)))).toBe(true)
@@ -199,7 +199,7 @@ test('an input reaches its handler, and comes back as checkpoint, progress and r
   await tabs.until(queue.worker({ slow: slow as never }, { slots: 8 }))
   const isSmall = (value: unknown): boolean => value !== undefined && toValue('input', value, MAX).bytes.length < 3000
   await fc.assert(
-    fc.asyncProperty(anything.filter(isSmall), async (value) => {
+    fc.property(anything.filter(isSmall), async (value) => {
       const retry = { max: 1, backoff: { delay: 0 } }
       const task = await tabs.until(queue.add('slow', value as never, { retry }))
       const wanted = expected(structuredClone(value))

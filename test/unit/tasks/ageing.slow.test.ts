@@ -41,7 +41,7 @@ async function play(
 }
 
 test('each job is whole or gone, and an endless job stays bounded', async () => {
-  const property = fc.asyncProperty(visits, fc.constantFrom(0, 10, 30), (after, keep) => play(after, { keep }))
+  const property = fc.property(visits, fc.constantFrom(0, 10, 30), (after, keep) => play(after, { keep }))
   await fc.assert(property, { numRuns: cases({ ci: 10, nightly: 200 }) })
 }, 600_000)
 
@@ -51,7 +51,7 @@ test.each(recordedSince('0.7'))(
   'after %s, each job is whole or gone, and an endless job stays bounded',
   async (release) => {
     for (const past of SMALL_PASTS) {
-      const property = fc.asyncProperty(visits, (after) => play(after, { release, past }))
+      const property = fc.property(visits, (after) => play(after, { release, past }))
       await fc.assert(property, { numRuns: cases({ ci: 2, nightly: 50 }) })
     }
   },

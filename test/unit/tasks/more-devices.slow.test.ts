@@ -22,7 +22,7 @@ const PHOTOS = { items: 24, inputBytes: 600_000, resultBytes: 200_000, ms: 700 }
 const PHONE = { role: 'working', speed: 1, mbit: 2, space: 1e9, fate: 'staying', when: 0 } as const
 
 test('a job has the same results beside other devices, within the bound', { timeout: 1_800_000 }, async () => {
-  const property = fc.asyncProperty(SCENE, async (scene) => void (await check(scene)))
+  const property = fc.property(SCENE, async (scene) => void (await check(scene)))
   await fc.assert(property, { numRuns: cases({ ci: 16, nightly: 300 }), endOnFailure: true })
 })
 

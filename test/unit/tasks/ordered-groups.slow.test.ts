@@ -341,7 +341,7 @@ test('groups behind one gate cost linear work, at most once a second', () => {
   for (const count of [120, 1200]) expect(lookupsBeside(count)).toBeLessThanOrEqual(6 * count + 3)
 })
 
-test('exactly the items that a front waits for may pass it, while tasks come and go', () => {
+test('exactly the items that a front waits for may pass it, while tasks come and go', async () => {
   const step = fc.record({
     group: fc.nat(2),
     isItem: fc.boolean(),
@@ -381,5 +381,5 @@ test('exactly the items that a front waits for may pass it, while tasks come and
       }
     }
   })
-  fc.assert(property, { numRuns: cases({ ci: 100, nightly: 5000 }) })
+  await fc.assert(property, { numRuns: cases({ ci: 100, nightly: 5000 }) })
 })

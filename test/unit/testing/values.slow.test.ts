@@ -9,7 +9,7 @@ afterEach(() => ensemble.close())
 
 test('another page reads from a cell what was set or updated', async () => {
   const [here, there] = [await ensemble.open(), await ensemble.open()]
-  for (const value of samples(40)) {
+  for (const value of await samples(40)) {
     expect((await here.cell('c').set(value)).value).toEqual(value)
     await there.sync()
     expect((await there.cell('c').get())?.value).toEqual(value)
@@ -38,7 +38,7 @@ test("a cell's node is JSON if that can represent the value, and is otherwise no
 })
 
 test('messages and shared values of a channel arrive unchanged', async () => {
-  const values = samples(40)
+  const values = await samples(40)
   const other = (await ensemble.open()).channel('room')
   const heard: unknown[] = []
   other.onmessage = ({ data }) => heard.push(data)
@@ -56,7 +56,7 @@ test('arguments and results of remote calls arrive unchanged', async () => {
   const service = { echo: async (value: unknown): Promise<unknown> => value }
   await there.services.offer('echo', service)
   const remote = await here.services.get<typeof service>('echo')
-  for (const value of samples(40)) expect(await remote.echo(value)).toEqual(value)
+  for (const value of await samples(40)) expect(await remote.echo(value)).toEqual(value)
 })
 
 test.each(REFUSED)('toJson, cells, offers and channels refuse $name', async ({ make, code, reason }) => {

@@ -17,8 +17,8 @@ function* noise(seed: number): Generator<number, never> {
 
 describe('the message codec', () => {
   for (const [kind, message] of Object.entries(messages)) {
-    it(`encodes and decodes ${kind}`, () => {
-      fc.assert(
+    it(`encodes and decodes ${kind}`, async () => {
+      await fc.assert(
         fc.property(message, (value) => {
           const bytes = encodeMessage(value)
           const read = decodeMessage(bytes)
@@ -31,8 +31,8 @@ describe('the message codec', () => {
     })
   }
 
-  it('throws nothing but DecodeError for 100,000 damaged messages', () => {
-    const samples = fc.sample(anyMessage, { numRuns: 500, seed: 7 }).map(encodeMessage)
+  it('throws nothing but DecodeError for 100,000 damaged messages', async () => {
+    const samples = (await fc.sample(anyMessage, { numRuns: 500, seed: 7 })).map(encodeMessage)
     const random = noise(42)
     const draw = (below: number): number => random.next().value % below
     let refused = 0

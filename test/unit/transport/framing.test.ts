@@ -12,9 +12,9 @@ const drain = (queue: FrameQueue): Uint8Array[] => {
 const message = (length: number, fill = 1): Uint8Array => new Uint8Array(length).fill(fill)
 
 describe('framing', () => {
-  it('splits messages into frames of the allowed size, whether passed whole or pulled from a stream', () => {
+  it('splits messages into frames of the allowed size, whether passed whole or pulled from a stream', async () => {
     const group = fc.record({ lengths: fc.array(fc.integer({ min: 1, max: 700 })), drawn: fc.boolean() })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(group), fc.integer({ min: 80, max: 400 }), (groups, frameBytesMax) => {
         const queue = new FrameQueue(frameBytesMax)
         const all: Uint8Array[] = []

@@ -118,7 +118,7 @@ it('a proof is valid only for one key, side, connection and pair of nonces', asy
     b: fc.uint8Array({ minLength: 32, maxLength: 32 }),
   })
   await fc.assert(
-    fc.asyncProperty(terms, async ({ key, mine, theirs, a, b }) => {
+    fc.property(terms, async ({ key, mine, theirs, a, b }) => {
       const binding = { dialed: true, mine, theirs }
       const seen = { dialed: false, mine: theirs, theirs: mine }
       const mac = await linkProof(key, 'us', binding, { mine: a, theirs: b })

@@ -45,7 +45,7 @@ function link() {
 
 const texts = (frames: readonly Uint8Array[]): string[] => frames.map((frame) => Buffer.from(frame).toString('latin1'))
 
-test('frames arrive as on one channel, however lanes reorder, stall, open and close', () => {
+test('frames arrive as on one channel, however lanes reorder, stall, open and close', async () => {
   const step = fc.tuple(
     fc.constantFrom('send', 'send', 'open', 'close', 'main', 'lane', 'lane', 'flush'),
     fc.nat(16_383),
@@ -76,7 +76,7 @@ test('frames arrive as on one channel, however lanes reorder, stall, open and cl
     expect(sides.map(({ received }) => texts(received))).toEqual(sides.toReversed().map(({ sent }) => texts(sent)))
     expect(sides.map(({ channel }) => channel.bufferedBytes)).toEqual([0, 0])
   })
-  fc.assert(property, { numRuns: 100 })
+  await fc.assert(property, { numRuns: 100 })
 })
 
 test('a chunk on a stalled lane is repeated on another', () => {

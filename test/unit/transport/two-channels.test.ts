@@ -147,26 +147,30 @@ describe('megabytes of catch-up data for a peer', () => {
 describe('two channels', () => {
   it('keep the order of all messages but heartbeats, whichever channel is faster', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(anySending, { maxLength: 25 }), fc.infiniteStream(fc.boolean()), async (all, turns) => {
-        const [connection, a, b] = await pair()
-        const received = receivedBy(b)
-        const sent: string[] = []
-        for (const [i, one] of all.entries()) {
-          const messages =
-            one.kind === 'stream'
-              ? one.lengths.map((length) => chunk(i, length))
-              : [one.kind === 'ping' ? ping(i) : one.kind === 'large' ? chunk(i, one.length) : commit(i)]
-          sent.push(...messages.map(named))
-          if (one.kind === 'stream') a.sendStream(messages)
-          else a.send(messages)
-          if (turns.next().value) connection.move(turns.next().value ? 'bulk' : 'control')
-        }
-        while (connection.move(turns.next().value ? 'bulk' : 'control'));
-        const isPing = (one: string): boolean => one.startsWith('ping')
-        expect(received.filter(isPing)).toEqual(sent.filter(isPing))
-        expect(received.filter((one) => !isPing(one))).toEqual(sent.filter((one) => !isPing(one)))
-        expect(a.bufferedBytes).toBe(0)
-      }),
+      fc.property(
+        fc.array(anySending, { maxLength: 25 }),
+        fc.iterator(fc.boolean(), { minLength: Number.POSITIVE_INFINITY }),
+        async (all, turns) => {
+          const [connection, a, b] = await pair()
+          const received = receivedBy(b)
+          const sent: string[] = []
+          for (const [i, one] of all.entries()) {
+            const messages =
+              one.kind === 'stream'
+                ? one.lengths.map((length) => chunk(i, length))
+                : [one.kind === 'ping' ? ping(i) : one.kind === 'large' ? chunk(i, one.length) : commit(i)]
+            sent.push(...messages.map(named))
+            if (one.kind === 'stream') a.sendStream(messages)
+            else a.send(messages)
+            if (turns.next().value) connection.move(turns.next().value ? 'bulk' : 'control')
+          }
+          while (connection.move(turns.next().value ? 'bulk' : 'control'));
+          const isPing = (one: string): boolean => one.startsWith('ping')
+          expect(received.filter(isPing)).toEqual(sent.filter(isPing))
+          expect(received.filter((one) => !isPing(one))).toEqual(sent.filter((one) => !isPing(one)))
+          expect(a.bufferedBytes).toBe(0)
+        },
+      ),
       { numRuns: 200 },
     )
   })

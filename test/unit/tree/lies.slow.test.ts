@@ -45,8 +45,8 @@ const txn = fc.record({
   repliesRead: fc.option(int),
 })
 
-it('a txn that no correct leader makes stops no replica, and a snapshot taken after it can be read', () => {
-  fc.assert(
+it('a txn that no correct leader makes stops no replica, and a snapshot taken after it can be read', async () => {
+  await fc.assert(
     fc.property(fc.array(txn, { maxLength: 40 }), (txns) => {
       const state = State.fresh()
       for (const [at, one] of txns.entries()) state.apply(makeZxid(1, at + 1), txnOf(encodeTxn(one)))

@@ -41,8 +41,8 @@ const scheme = fc.constantFrom('ip', 'digest', 'key', 'world', 'auth', 'super')
 const identity: fc.Arbitrary<Identity> = fc.record({ scheme, id })
 const entry: fc.Arbitrary<AclRecord> = fc.record({ perms: fc.integer({ min: 0, max: 31 }), scheme, id })
 
-test('a long list allows the same as its entries one by one', () => {
-  fc.assert(
+test('a long list allows the same as its entries one by one', async () => {
+  await fc.assert(
     fc.property(
       fc.array(entry, { minLength: 30, maxLength: 40 }),
       fc.array(identity),

@@ -37,8 +37,8 @@ const request: fc.Arbitrary<Request> = fc.oneof(
 )
 
 describe('prepare', () => {
-  it('makes the same txns whether earlier ones are applied or only prepared', () => {
-    fc.assert(
+  it('makes the same txns whether earlier ones are applied or only prepared', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.constantFrom(A, B), request), { maxLength: 40 }),
         fc.integer({ min: 1, max: 20 }),
@@ -123,9 +123,9 @@ describe('prepare', () => {
     expect(machine.ask({ kind: 'reap', path: '/c', czxid, mzxid }).body.kind).toBe('error')
   })
 
-  it('accepts arbitrary bytes without throwing', () => {
+  it('accepts arbitrary bytes without throwing', async () => {
     const machine = Machine.withSessions()
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         machine.prepare(bytes)
         machine.ask({ kind: 'client', session: A, origin: Number(A), identities: [], packet: bytes, repliesRead: null })
@@ -160,8 +160,8 @@ it('refuses a sequential node whose number would be negative, and sort before th
 })
 
 describe('txns', () => {
-  it('reject malformed bytes', () => {
-    fc.assert(
+  it('reject malformed bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         try {
           decodeTxn(bytes)

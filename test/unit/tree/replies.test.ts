@@ -132,7 +132,7 @@ describe('replies are forgotten', () => {
   })
 })
 
-it('whichever requests are sent again, and whenever, each number is carried out once', () => {
+it('whichever requests are sent again, and whenever, each number is carried out once', async () => {
   const step = fc.record({
     request: fc.nat({ max: 3 }),
     again: fc.nat({ max: 4 }),
@@ -146,7 +146,7 @@ it('whichever requests are sent again, and whenever, each number is carried out 
       create(`/n${number % 3}`),
       { kind: 'delete', path: '/n1', version: -1 } as const,
     ][kind] as Request
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const once = Machine.numbering()
       let often = Machine.numbering()

@@ -33,8 +33,8 @@ function take(machine: Machine, kind: string, i: number): void {
 }
 
 describe('snapshot', () => {
-  it('has the state at the time of the call, however its chunks are read while txns continue', () => {
-    fc.assert(
+  it('has the state at the time of the call, however its chunks are read while txns continue', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.array(step, { maxLength: 30 }), (before, between) => {
         const machine = grown()
         const forks: { readonly chunks: Uint8Array[]; readonly drawn: SnapshotChunks; readonly is: () => void }[] = []

@@ -38,8 +38,8 @@ function expectCounted(state: State): void {
   }
 }
 
-test('the count is right after any changes, before and after snapshots', () => {
-  fc.assert(
+test('the count is right after any changes, before and after snapshots', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(request, { maxLength: 15 }), { maxLength: 4 }), (rounds) => {
       let machine = Machine.withSessions()
       for (const requests of rounds) {

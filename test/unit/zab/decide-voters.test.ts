@@ -117,8 +117,8 @@ const anyMember = fc.record({
   browser: fc.constantFrom('p', 'q', 'r'),
   fleeting: fc.constantFrom('', '~'),
 })
-test('the choice is odd, has the leader, gives no browser a majority while another one is present, takes only steady replicas, and is final', () => {
-  fc.assert(
+test('the choice is odd, has the leader, gives no browser a majority while another one is present, takes only steady replicas, and is final', async () => {
+  await fc.assert(
     fc.property(fc.array(anyMember, { maxLength: 8 }), fc.constantFrom(1, 3, 5), (others, target) => {
       const members = [
         '1V@p*',

@@ -75,8 +75,8 @@ function play(history: History, model: Model, one: Deed): void {
   }
 }
 
-test('append, truncate and forget do what an array would', () => {
-  fc.assert(
+test('append, truncate and forget do what an array would', async () => {
+  await fc.assert(
     fc.property(fc.array(deed, { maxLength: 40 }), fc.nat(50), fc.nat(50), (deeds, from, to) => {
       const founding = [configEntry(z(0, 1), [1])]
       const history = makeHistory(0 as Zxid, null, founding)
@@ -106,9 +106,9 @@ test('append, truncate and forget do what an array would', () => {
   )
 })
 
-test('the last common zxid is found from the ends of epochs alone', () => {
+test('the last common zxid is found from the ends of epochs alone', async () => {
   // Two logs part only once, because each later leader proposes in an epoch of its own.
-  fc.assert(
+  await fc.assert(
     fc.property(
       log,
       fc.nat(30),

@@ -181,27 +181,30 @@ const replacing: readonly Message[] = [
 ]
 const replaced = replacing.map((message): Deed => ({ kind: 'received', from: r(3), link: 3 as LinkId, message }))
 
-test.each(Object.keys(STATES))('%s: no well-formed message makes it throw, or removes what is committed', (state) => {
-  fc.assert(
-    fc.property(fc.array(deed(state), { maxLength: 12 }), (deeds) => {
-      const subject = (STATES[state] as () => Subject)()
-      const { peer } = subject
-      for (const one of deeds) {
-        const { committed, delivered, acceptedEpoch, currentEpoch } = peer
-        const hasCommitted = holdsZxid(peer.history, committed)
-        if (one.kind === 'store') subject.store()
-        else subject.tell(one)
-        subject.tell({ kind: 'turnEnded' })
-        if (peer.committed < committed || peer.delivered < delivered)
-          throw new Error(`committed ${formatZxid(committed)}, then ${formatZxid(peer.committed)}`)
-        if (peer.acceptedEpoch < acceptedEpoch || peer.currentEpoch < currentEpoch)
-          throw new Error('an epoch went back')
-        // Entries up to the base are in the tree.
-        if (hasCommitted && committed > peer.history.base && !holdsZxid(peer.history, committed))
-          throw new Error(`the log has lost ${formatZxid(committed)}, which is committed`)
-        if (peer.delivered > peer.committed) throw new Error('delivered before it was committed')
-      }
-    }),
-    { numRuns: 1000, examples: [[replaced]] },
-  )
-})
+test.each(Object.keys(STATES))(
+  '%s: no well-formed message makes it throw, or removes what is committed',
+  async (state) => {
+    await fc.assert(
+      fc.property(fc.array(deed(state), { maxLength: 12 }), (deeds) => {
+        const subject = (STATES[state] as () => Subject)()
+        const { peer } = subject
+        for (const one of deeds) {
+          const { committed, delivered, acceptedEpoch, currentEpoch } = peer
+          const hasCommitted = holdsZxid(peer.history, committed)
+          if (one.kind === 'store') subject.store()
+          else subject.tell(one)
+          subject.tell({ kind: 'turnEnded' })
+          if (peer.committed < committed || peer.delivered < delivered)
+            throw new Error(`committed ${formatZxid(committed)}, then ${formatZxid(peer.committed)}`)
+          if (peer.acceptedEpoch < acceptedEpoch || peer.currentEpoch < currentEpoch)
+            throw new Error('an epoch went back')
+          // Entries up to the base are in the tree.
+          if (hasCommitted && committed > peer.history.base && !holdsZxid(peer.history, committed))
+            throw new Error(`the log has lost ${formatZxid(committed)}, which is committed`)
+          if (peer.delivered > peer.committed) throw new Error('delivered before it was committed')
+        }
+      }),
+      { numRuns: 1000, examples: [[replaced]] },
+    )
+  },
+)

@@ -48,7 +48,7 @@ describe('two logs diverge', () => {
     expect(partingPoint({ lineage: common, last: z(2, 3) }, { lineage: unknown, last: z(2, 9) })).toBe(z(2, 3))
   })
 
-  it('as the entries themselves do, wherever leaders are restored', () => {
+  it('as the entries themselves do, wherever leaders are restored', async () => {
     // Each log is a list of `epoch:counter=life`. A life leads an epoch on top of any part of any
     // log.
     interface Log {
@@ -56,7 +56,7 @@ describe('two logs diverge', () => {
       readonly entries: readonly { readonly zxid: Zxid; readonly life: number }[]
     }
     const step = fc.record({ from: fc.nat(9), keep: fc.nat(12), adds: fc.nat(3), skips: fc.nat(1) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 2, maxLength: 10 }), (steps) => {
         const logs: Log[] = [{ lineage: [], entries: [{ zxid: FOUNDED, life: 0 }] }]
         for (const [i, { from, keep, adds, skips }] of steps.entries()) {

@@ -15,8 +15,8 @@ import { ENSEMBLE, r, voters, z } from './subject.ts'
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }).map(r), { minLength: 1, maxLength: 15 })
 
-test('a configuration that was encoded is decoded unchanged', () => {
-  fc.assert(
+test('a configuration that was encoded is decoded unchanged', async () => {
+  await fc.assert(
     fc.property(ids, fc.option(ids), fc.option(fc.integer({ min: 2, max: 2 ** 31 - 1 })), (now, oldVoters, format) => {
       const config = { ensemble: ENSEMBLE, voters: now, oldVoters, ...(format === null ? {} : { format }) }
       expect(decodeConfig(encodeConfig(config))).toEqual(config)
@@ -53,8 +53,8 @@ test.each([
   expect(() => decodeConfig(bytes)).toThrow(DecodeError)
 })
 
-test('any bytes are decoded or refused with DecodeError', () => {
-  fc.assert(
+test('any bytes are decoded or refused with DecodeError', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
       for (const read of [decodeConfig, decodeFormat]) {
         try {

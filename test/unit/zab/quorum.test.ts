@@ -50,8 +50,8 @@ test.each([
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), { minLength: 1, maxLength: 7 })
 
-test('quorumReached gives a zxid that a quorum has, and no quorum has a higher one', () => {
-  fc.assert(
+test('quorumReached gives a zxid that a quorum has, and no quorum has a higher one', async () => {
+  await fc.assert(
     fc.property(ids, fc.option(ids), fc.array(fc.nat(9), { minLength: 8, maxLength: 8 }), (now, oldVoters, at) => {
       const of = config(now, oldVoters)
       const acked = (id: number) => z(1, at[id] ?? 0)
@@ -62,9 +62,9 @@ test('quorumReached gives a zxid that a quorum has, and no quorum has a higher o
   )
 })
 
-test('any two quorums of a configuration have a voter in common, and so have those of each step of a change', () => {
+test('any two quorums of a configuration have a voter in common, and so have those of each step of a change', async () => {
   const someIds = fc.subarray([1, 2, 3, 4, 5, 6, 7])
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, someIds, someIds, (from, to, a, b) => {
       const has = (list: number[]) => (id: number) => list.includes(id)
       const steps = [config(from), config(to, from), config(to)]

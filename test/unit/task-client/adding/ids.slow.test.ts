@@ -24,9 +24,9 @@ describe('a stored id', () => {
     expect(storedTaskId('x'.repeat(128))).toBe('x'.repeat(128))
   })
 
-  test('is valid, maps to itself, and differs for different ids', () => {
+  test('is valid, maps to itself, and differs for different ids', async () => {
     const ids = fc.oneof(fc.string({ unit: 'binary', minLength: 1, maxLength: 255 }), fc.constantFrom(...IDS))
-    fc.assert(
+    await fc.assert(
       fc.property(ids, (id) => {
         for (const stored of [storedTaskId, storedJobId]) {
           expect(isWord(stored(checkId('id', id)))).toBe(true)

@@ -247,7 +247,7 @@ test('an import that 0.6 has continued is refused once no task remains', async (
   await expect(map(numbers(60))).rejects.toThrow(/cannot be resumed.*To start again, await .*delete\(\)/)
 })
 
-test('spans behave like sets', () => {
+test('spans behave like sets', async () => {
   const set = fc.uniqueArray(fc.nat(20))
   const spansOf = (indexes: number[]) => union(indexes.map((index) => [index, index + 1]))
   const property = fc.property(set, set, (a, b) => {
@@ -255,5 +255,5 @@ test('spans behave like sets', () => {
     const expected = numbers(22).filter((index) => a.includes(index) && !b.includes(index))
     expect([[...indexesOf(left)], numbers(22).filter((index) => includes(left, index))]).toEqual([expected, expected])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

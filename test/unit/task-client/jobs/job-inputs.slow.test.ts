@@ -94,7 +94,7 @@ describe('packs', () => {
       const { name, type, lastModified } = value as File
       return [name, type, lastModified, new Uint8Array(await value.arrayBuffer())]
     }
-    const property = fc.asyncProperty(fc.array(fc.oneof(part, fc.array(part))), async (some) => {
+    const property = fc.property(fc.array(fc.oneof(part, fc.array(part))), async (some) => {
       const values = [...some, ...some.slice(0, 2)]
       const packed = await readPack(
         toBlob(

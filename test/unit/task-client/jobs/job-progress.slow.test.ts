@@ -36,7 +36,7 @@ test.each(['stored', 'adding'])('a batch that splits during a read counts once; 
   const getChildren = tab.client.getChildren.bind(tab.client)
   vi.spyOn(tab.client, 'getChildren').mockImplementation((...given) => sleep(100).then(() => getChildren(...given)))
   await tabs.until(here.queue.worker({ check }, { slots: 2 }))
-  for (let ended = 0; ended < 300; ) {
+  for (let ended = 0; ended < 300;) {
     const progress = await tabs.until(seen.progress())
     ended = progress.done + progress.failed
     expect(progress).toMatchObject({ total: 300, collected: 0, inputs })

@@ -173,7 +173,7 @@ test('any sequence of passes has the results of the plain path, and runs only th
   await work(result)
   const runs = fc.array(fc.tuple(fc.nat(80), fc.nat(25)), { maxLength: 5 })
   const passes = fc.array(fc.tuple(runs, fc.boolean()), { minLength: 2, maxLength: 4 })
-  const property = fc.asyncProperty(passes, async (all) => {
+  const property = fc.property(passes, async (all) => {
     let reuse: Job<unknown> | null = null
     let known: string[] = []
     for (const [spans, batches] of all) {

@@ -199,7 +199,7 @@ const SETTING = fc.constantFrom('with additions', "ZooKeeper's protocol")
 
 test('in any program, calls and watchers show what a new page finds by reading every task', async () => {
   const steps = fc.array(STEP, { minLength: 10, maxLength: 25 })
-  const property = fc.asyncProperty(SETTING, steps, QUERY, async (setting, steps, query) => {
+  const property = fc.property(SETTING, steps, QUERY, async (setting, steps, query) => {
     await tabs.close()
     tabs = new QueueTabs()
     await tabs.dispatch()

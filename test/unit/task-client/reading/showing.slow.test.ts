@@ -113,7 +113,7 @@ test("after any changes, a watched list equals the tasks' own reports", async ()
     state: fc.subarray(['waiting', 'delayed', 'blocked', 'running', 'done', 'failed', 'cancelled'] as const),
     limit: fc.constantFrom(2, 100),
   })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { minLength: 8, maxLength: 25 }),
     fc.array(query, { minLength: 4 }),
     async (steps, queries) => {

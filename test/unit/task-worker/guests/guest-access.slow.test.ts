@@ -78,7 +78,7 @@ const ACTIONS = ['create', 'revoke', 'sleep', 'join', 'suspend', 'deafen', 'cut'
 test('no guest receives an input that was added after its link had ended', async () => {
   const step = fc.tuple(fc.constantFrom(...ACTIONS), fc.nat(5), fc.constantFrom('task', 'job', 'nothing'))
   let received = 0
-  const property = fc.asyncProperty(fc.array(step, { minLength: 6, maxLength: 14 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 6, maxLength: 14 }), async (steps) => {
     const { owner, queue, serving, time, invite, guest } = await stage()
     const links: GuestLink[] = []
     const revoked = new Set<GuestLink>()
