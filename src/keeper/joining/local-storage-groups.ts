@@ -2,11 +2,13 @@
 // lists are imported, and then hold the current group. A cached page of that release would otherwise
 // find none, and start an empty group.
 import { swallow } from '../../base/debug.ts'
+import { hasLocalStorage } from '../../base/local-storage.ts'
 
 const PREFIX = 'tabkeeper:groups:'
 
 /** Returns the text of each list by its group name, or none if localStorage is forbidden. */
 export function localLists(): Map<string, string> {
+  if (!hasLocalStorage()) return new Map()
   try {
     const keys = Object.keys(localStorage).filter((key) => key.startsWith(PREFIX))
     return new Map(keys.map((key) => [key.slice(PREFIX.length), localStorage.getItem(key) ?? '[]']))

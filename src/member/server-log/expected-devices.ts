@@ -1,4 +1,5 @@
 import type { EnsembleId } from '../../base/ids.ts'
+import { hasLocalStorage } from '../../base/local-storage.ts'
 
 /*
  * Returns the localStorage key of a flag which records that an ensemble may have members in other
@@ -15,7 +16,7 @@ const noted = new Set<EnsembleId>()
 export function expectsOthers(ensemble: EnsembleId): boolean {
   if (noted.has(ensemble)) return true
   try {
-    if (localStorage.getItem(noteOf(ensemble)) === null) return false
+    if (!hasLocalStorage() || localStorage.getItem(noteOf(ensemble)) === null) return false
     noted.add(ensemble)
     return true
   } catch {
@@ -28,7 +29,7 @@ export function expectOthers(ensemble: EnsembleId): void {
   if (noted.has(ensemble)) return
   noted.add(ensemble)
   try {
-    localStorage.setItem(noteOf(ensemble), '')
+    if (hasLocalStorage()) localStorage.setItem(noteOf(ensemble), '')
   } catch {
     // localStorage is unavailable, so only this page has the flag.
   }
