@@ -22,15 +22,8 @@ export async function* endingOnAbort<T>(
   }
 }
 
-const nodeEvents = Reflect.get(globalThis, 'process')?.getBuiltinModule?.('events')
-
-/** Listens to a signal that many calls may share. From the eleventh on, Node 20 would report a leak. */
+/** Calls `listener` when the signal aborts, unless it has aborted already. */
 export function onAbort(signal: AbortSignal, listener: () => void): void {
-  try {
-    nodeEvents?.setMaxListeners(0, signal)
-  } catch {
-    // The signal belongs to a simulated DOM, which has no such limit.
-  }
   signal.addEventListener('abort', listener)
 }
 

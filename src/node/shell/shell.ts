@@ -187,10 +187,7 @@ class Shell {
     this.#prompt(true)
   }
 
-  /**
-   * Prompts for a line, unless the input has ended. After the end, readline's `prompt` would resume
-   * the input and keep the process alive. In Node 24.2 and later it would throw.
-   */
+  /** Prompts for a line, unless the input has ended: readline's `prompt` would then throw. */
   #prompt(preserveCursor = false): void {
     if (!this.#over) this.#lines.prompt(preserveCursor)
   }

@@ -1,5 +1,5 @@
-// The number of cores that this process can use. Node 20 and early releases of 22 ignore the CPU
-// quota of a container or a systemd unit, so it is read from the control groups of Linux.
+// The number of cores that this process can use. Node misses the CPU quota of a container on a host
+// with version 1 of Linux's control groups, so the quota is read from their files.
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
@@ -40,5 +40,5 @@ export function cpuQuota(root = '/'): number {
   return least
 }
 
-/** Rounds a quota down, as newer releases of Node do. */
+/** Rounds a quota down, as Node does. */
 export const usableCores = (): number => Math.max(1, Math.min(availableParallelism(), Math.floor(cpuQuota())))

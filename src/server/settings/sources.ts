@@ -40,15 +40,12 @@ export const fromOptions =
  */
 const NEVER_EMPTY: readonly string[] = ['token', 'origins', 'keep']
 
-/**
- * An environment file may leave white space around a name: a byte order mark before the first one,
- * or in Node 20 a line break after a line of blanks.
- */
+/** Returns a variable's value, also if an environment file has left text before its name. */
 export const variableIn = (env: object, name: string): unknown =>
   Reflect.get(env, name) ?? Reflect.get(env, Object.keys(env).find((key) => nameIn(key) === name) ?? name) ?? undefined
 
-/** After a line of blanks, Node 20 also takes comments and `export` for a part of the next name. */
-export const nameIn = (key: string): string => key.trim().replace(/^(.*\n)?\s*(export +)?/s, '')
+/** Node keeps a file's byte order mark in the first key, and then also an `export` that follows. */
+export const nameIn = (key: string): string => key.trim().replace(/^export +/, '')
 
 const textOf = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : String(value))
 

@@ -50,8 +50,8 @@ export function checkVariables(env: object, options: readonly string[], source: 
 }
 
 /**
- * Returns each name in a variable's key, with its prefix and the rest. Node 20 takes all text before
- * a `=` for the key, including comments and lines that lack a `=`.
+ * Returns each name in a variable's key, with its prefix and the rest. Node takes all of a line's
+ * text before `=` for the key, as in `set NAME=1`, and even a comment after a byte order mark.
  */
 const namesIn = (key: string): Iterable<RegExpExecArray> =>
   key.replace(/#.*/g, '').matchAll(/(?<![\w.-])(tab[_.-]keeper|[a-z]+)[_.-]([\w.-]+)/gi)

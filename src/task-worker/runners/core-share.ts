@@ -2,14 +2,8 @@ import { SLOTS_MAX } from '../../task-model/records/worker-record.ts'
 
 const PREFIX = 'tabkeeper:cores:'
 
-const platform = (): Partial<Pick<Navigator, 'hardwareConcurrency' | 'locks'>> => globalThis.navigator ?? {}
-
-/** Node 20 has no `navigator`. */
-const coresInNode = (): number | undefined =>
-  Reflect.get(globalThis, 'process')?.getBuiltinModule?.('os').availableParallelism()
-
 /** The number of this machine's cores; 1 if the platform does not report it. */
-export const machineCores = (): number => Math.min(platform().hardwareConcurrency || coresInNode() || 1, SLOTS_MAX)
+export const machineCores = (): number => Math.min(navigator.hardwareConcurrency || 1, SLOTS_MAX)
 
 /**
  * Divides the machine's cores evenly among the task workers of this browser and origin that call
@@ -22,7 +16,7 @@ export const machineCores = (): number => Math.min(platform().hardwareConcurrenc
  * notice its end even if its tab crashes.
  */
 export function shareCores(id: string, signal: AbortSignal, onShare: (slots: number) => void): void {
-  const { locks } = platform()
+  const { locks } = navigator
   const cores = machineCores()
   if (locks === undefined) return onShare(cores)
   const own = PREFIX + id

@@ -23,13 +23,6 @@ export const PROMISES = {
 
 const DEFAULT_RULES: Rules = { sessionTimeout: 10_000, stopsTabs: false, blocksVoters: false }
 
-/** Node 20 lacks `Map.groupBy`. */
-export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
-  const groups = new Map(items.map((item): [string, T[]] => [keyOf(item), []]))
-  for (const item of items) groups.get(keyOf(item))?.push(item)
-  return groups
-}
-
 export const answersIn = (entries: readonly Entry[]): (Entry & Answer)[] =>
   entries.filter((entry) => entry.kind === 'answer')
 
@@ -47,7 +40,7 @@ export const timeOf = (at: number): string => new Date(at).toISOString().slice(1
 const lineOf = ({ at, page }: Entry, what: string): string => `${timeOf(at)} ${page} ${what}`
 
 const historiesOf = (entries: readonly Entry[]): PageHistory[] =>
-  [...groupBy(entries, ({ page }) => page).values()].map((ofPage) => new PageHistory(ofPage))
+  [...Map.groupBy(entries, ({ page }) => page).values()].map((ofPage) => new PageHistory(ofPage))
 
 /** The share of returns with an event after which a page's writes may be refused. One always may. */
 const REFUSED_RETURNS_MAX = 0.2
@@ -83,7 +76,7 @@ function judgeLosses(pages: readonly PageHistory[], { blocksVoters, sessionTimeo
 /** Finds the signals that counted as live after the same lock had been granted to a successor. */
 function findStaleHolds(pages: readonly PageHistory[]): string[] {
   const holds = pages.flatMap((page) => page.holds.map((hold) => ({ ...hold, until: page.countsUntil(hold) })))
-  return [...groupBy(holds, ({ granted }) => granted.name).values()].flatMap((ofLock) => {
+  return [...Map.groupBy(holds, ({ granted }) => granted.name).values()].flatMap((ofLock) => {
     let successor: Entry | undefined
     return ofLock
       .sort((a, b) => b.granted.token - a.granted.token)
@@ -170,9 +163,9 @@ export function checkRates(entries: readonly Entry[], rules: Rules, switches: nu
 }
 
 export function checkTotals(entries: readonly Entry[], { counters, cells = {}, completions }: Totals): Violations {
-  const tried = groupBy(inputsOf(entries, 'count'), (name) => name)
-  const counted = groupBy(acknowledged(entries, 'count'), ({ input }) => input)
-  const completed = groupBy(completions, (id) => id)
+  const tried = Map.groupBy(inputsOf(entries, 'count'), (name) => name)
+  const counted = Map.groupBy(acknowledged(entries, 'count'), ({ input }) => input)
+  const completed = Map.groupBy(completions, (id) => id)
   const refused = answersIn(entries).filter(({ outcome }) => outcome === 'not-applied')
   const tasks = new Set([...acknowledged(entries, 'add').map(({ input }) => input), ...completions])
   return {
@@ -183,9 +176,9 @@ export function checkTotals(entries: readonly Entry[], { counters, cells = {}, c
       const isRight = new Set(values).size === values.length && values.every((value) => value <= total) && total <= most
       return isRight ? [] : [`${name} is ${total} after ${most} calls that may count, and ${values.length} answers`]
     }),
-    'no update under a lock or a term is lost': [...groupBy(updatesIn(entries), ({ name }) => name)].flatMap(
+    'no update under a lock or a term is lost': [...Map.groupBy(updatesIn(entries), ({ name }) => name)].flatMap(
       ([name, updates]) =>
-        [...groupBy(updates, ({ value }) => String(value))]
+        [...Map.groupBy(updates, ({ value }) => String(value))]
           .filter(([value, same]) => same.length > 1 || Number(value) > (cells[name] ?? 0))
           .flatMap(([value, same]) =>
             same.map((one) => lineOf(one, `wrote ${value} (${one.way}), and ${name} is ${cells[name]}`)),
@@ -203,12 +196,12 @@ export function checkTotals(entries: readonly Entry[], { counters, cells = {}, c
 /** Returns how often each exemption was used. */
 export function countExemptions(entries: readonly Entry[], rules: Rules): (readonly [string, number])[] {
   const used = judgeLosses(historiesOf(entries), rules).flatMap(({ exemption }) => exemption ?? [])
-  return [...groupBy(used.sort(), (name) => name)].map(([name, uses]) => [name, uses.length])
+  return [...Map.groupBy(used.sort(), (name) => name)].map(([name, uses]) => [name, uses.length])
 }
 
 /** Describes the updates under holds, and how many writes of other data a lost hold has refused. */
 export function summarizeLocks(entries: readonly Entry[]): string[] {
-  const ways = [...groupBy(updatesIn(entries), ({ way }) => way)].map(([way, all]) => `${all.length} ${way}`)
+  const ways = [...Map.groupBy(updatesIn(entries), ({ way }) => way)].map(([way, all]) => `${all.length} ${way}`)
   const refusals = /^LockLost:|^SessionExpired:.* while this page held /
   const share = (names: RegExp): string => {
     const calls = answersIn(entries).filter(({ name }) => names.test(name))
@@ -266,6 +259,6 @@ export function summarize(entries: readonly Entry[]): string[] {
   return [
     `${answers.length} calls, ${notes('resumed')} returns from a freeze, ${notes('restored')} from the back/forward cache`,
     `${share(timed)} of the visible page's ${timed.length} calls took under a second`,
-    [...groupBy(timed, ({ name }) => name)].map(([name, calls]) => `${name} ${share(calls)}`).join(', '),
+    [...Map.groupBy(timed, ({ name }) => name)].map(([name, calls]) => `${name} ${share(calls)}`).join(', '),
   ]
 }

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict'
-import WebSocket from 'ws'
 import type { WatchEvent, WatchNotice } from '../../../src/client/api.ts'
 import type { Client } from '../../../src/client/client.ts'
 import type { Connector } from '../../../src/client/frame-pipe.ts'
@@ -29,8 +28,6 @@ export async function suite(report: Report): Promise<void> {
     for (const [way, connector] of ways) {
       for (const test of TESTS) await report.check(`${test.name}, on ${way}`, () => inFolder(connector, test))
     }
-    // Node 20 has no WebSocket of its own.
-    Object.assign(globalThis, { WebSocket })
     await report.check('Keeper.open on ZooKeeper through the proxy', () => application(toApache.port))
   } finally {
     await Promise.all([toApache.stop(), toGateway.stop()])

@@ -1,5 +1,5 @@
 import { MessageChannel } from 'node:worker_threads'
-import { afterAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeEach, expect, test, vi } from 'vitest'
 import { equalBytes, free } from '../../../src/base/bytes.ts'
 import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
@@ -9,21 +9,9 @@ import { type Port, portByteChannel } from '../../../src/transport/port-byte-cha
 import type { Message } from '../../../src/zab/messages.ts'
 import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 
-// Node 20 has no `ArrayBuffer.transfer`. This one also empties the buffer, and counts.
-const native = Object.getOwnPropertyDescriptor(ArrayBuffer.prototype, 'transfer')
-let freed = 0
-function transfer(this: ArrayBuffer): void {
-  freed++
-  structuredClone(this, { transfer: [this] })
-}
-beforeEach(() => {
-  freed = 0
-  Object.defineProperty(ArrayBuffer.prototype, 'transfer', { value: transfer, configurable: true })
-})
-afterAll(() => {
-  Reflect.deleteProperty(ArrayBuffer.prototype, 'transfer')
-  if (native !== undefined) Object.defineProperty(ArrayBuffer.prototype, 'transfer', native)
-})
+const transfer = vi.spyOn(ArrayBuffer.prototype, 'transfer')
+beforeEach(() => void transfer.mockClear())
+afterAll(() => transfer.mockRestore())
 
 test('a buffer is freed only if it is large and not shared with other bytes', () => {
   const all = [new Uint8Array(5000), new Uint8Array(5001).subarray(1), new Uint8Array(100)]
@@ -53,7 +41,7 @@ test.each([
   if (b) b.onmessages = (messages) => came.push(...messages.flatMap(contentOf))
   for (const [at, bytes] of contents.entries()) {
     a?.send([{ kind: 'proposal', nonce: 1, entries: [{ zxid: makeZxid(1, at + 1), kind: 'txn', bytes }] }])
-    if (at === 0) expect(freed).toBe(buffersOfOne)
+    if (at === 0) expect(transfer).toHaveBeenCalledTimes(buffersOfOne)
   }
   await expect.poll(() => came.length).toBe(contents.length)
   expect(contents.every((bytes, at) => bytes.length > 0 && equalBytes(bytes, came[at] as Uint8Array))).toBe(true)

@@ -1,7 +1,7 @@
 // Judges a day with several people. The day's own checks judge rejections, holds and errors. Each
 // notice and each long wait also needs a cause, and the causes are counted.
 import { confirmEvery, disconnectedLimit } from '../../../../src/base/hold-timeouts.ts'
-import { checkPages, countExemptions, groupBy, PROMISES, type Rules, timeOf, type Violations } from '../checks.ts'
+import { checkPages, countExemptions, PROMISES, type Rules, timeOf, type Violations } from '../checks.ts'
 import type { Entry } from '../page.ts'
 import { type Disturbance, type History, isWriteSince } from './history.ts'
 import { explainSilence, explainWait, PAUSE_MS } from './waits.ts'
@@ -61,7 +61,7 @@ export function judge(history: History, { sessionTimeout, waitLimit }: Limits, j
     ...notices.flatMap(({ entry, cause }) => (cause === undefined ? [] : `notices ${noticeOf(entry)}: ${cause}`)),
     ...waits.flatMap(({ cause, unexplainedMs }) => (unexplainedMs > waitLimit ? [] : `long waits: ${cause}`)),
   ]
-  const counts = [...groupBy(causes.sort(), (cause) => cause)].map(([cause, all]) => [cause, all.length] as const)
+  const counts = [...Map.groupBy(causes.sort(), (cause) => cause)].map(([cause, all]) => [cause, all.length] as const)
   return { violations, exemptions: [...countExemptions(withAbsences, rules), ...counts] }
 }
 

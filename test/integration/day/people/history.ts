@@ -1,6 +1,5 @@
 // What has happened on a day with several people: the pages' entries and the disturbances. All
 // browsers run on one machine, so their times can be compared.
-import { groupBy } from '../checks.ts'
 import type { Answer, Entry } from '../page.ts'
 import type { Place } from './board.ts'
 
@@ -60,7 +59,7 @@ export class History {
   constructor(entries: readonly Entry[], disturbances: readonly Disturbance[]) {
     this.entries = entries.toSorted((a, b) => a.at - b.at)
     this.disturbances = disturbances
-    this.#byPage = groupBy(this.entries, ({ page }) => page)
+    this.#byPage = Map.groupBy(this.entries, ({ page }) => page)
     this.calls = [...this.#byPage.values()].flatMap(callsOfPage)
     this.holds = [...this.#byPage.values()].flatMap(holdsOfPage)
   }
