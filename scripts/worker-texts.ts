@@ -8,8 +8,8 @@ const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 const PREFIX = 'virtual:worker/'
 
 /**
- * The oldest browsers and the oldest Node in the README support this. devalue asks for Node's
- * globals. Parcel would install a package for each of them that has no `globalThis` before it.
+ * The oldest browsers in the README support this. devalue asks for Node's globals. Parcel would
+ * install a package for each of them that has no `globalThis` before it.
  */
 export const TARGET = {
   target: 'es2022',

@@ -32,7 +32,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - id: list
         run: |
           node --input-type=module >> "$GITHUB_OUTPUT" <<'END'
@@ -51,7 +51,7 @@ jobs:
     timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 60 || 360 }}
     # .ci/install needs root and Debian's packages.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size 2g ${{ matrix.isPrivileged && '--privileged' || '' }}
     defaults:
       run:
@@ -62,17 +62,6 @@ jobs:
           persist-credentials: false
       - name: Let git read the checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # One stage gets the folder of Node 24. All others stay on Node 20.
-      - if: matrix.needsNode24
-        uses: actions/setup-node@v4
-        with:
-          node-version: 24
-      - if: matrix.needsNode24
-        run: echo "TABKEEPER_NODE_24=$(dirname "$(command -v node)")" >> "$GITHUB_ENV"
-      - if: matrix.needsNode24
-        uses: actions/setup-node@v4
-        with:
-          node-version: 20
       - name: Install ${{ matrix.groups }}
         run: xargs .ci/install <<< "$PACKAGE_GROUPS"
         env:
@@ -94,7 +83,7 @@ jobs:
 
   # Each of these runners has Chrome, so `npm test` needs only npm's packages.
   npm-test:
-    name: npm test (${{ matrix.os }}, Node 24)
+    name: npm test (${{ matrix.os }})
     strategy:
       fail-fast: false
       matrix:
@@ -107,7 +96,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm test
       - name: Keep the logs

@@ -1,5 +1,5 @@
-// Divides the stages among the jobs of the GitHub workflow. The workflow imports this file with
-// Node 24 before it has installed anything, so this file and the table must import no package.
+// Divides the stages among the jobs of the GitHub workflow. The workflow imports this file before
+// it has installed anything, so this file and the table must import no package.
 import { type Need, type Stage, selectStages } from './table.ts'
 
 /** One entry of the workflow's matrix. Its lists are separated by spaces. */
@@ -10,7 +10,6 @@ export interface Job {
   readonly groups: string
   /** True if a stage creates namespaces, which an ordinary container forbids. */
   readonly isPrivileged: boolean
-  readonly needsNode24: boolean
 }
 
 /** WebKit's sandbox creates namespaces too. */
@@ -41,9 +40,8 @@ export function jobsOf(tier: Stage['tier']): readonly Job[] {
     return {
       name,
       stages: stages.map((stage) => stage.name).join(' '),
-      groups: ['npm', ...needs.filter((need) => need !== 'node-24')].join(' '),
+      groups: ['npm', ...needs].join(' '),
       isPrivileged: needs.some((need) => PRIVILEGED.includes(need)),
-      needsNode24: needs.includes('node-24'),
     }
   })
 }

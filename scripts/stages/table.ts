@@ -2,19 +2,9 @@
 // of this table, so short ones come last, where they even out the lanes.
 import type { Runner } from './reports.ts'
 
-/** A group of Debian packages that `.ci/install` knows, or a second version of Node. */
+/** A group of Debian packages that `.ci/install` knows. */
 export type Need =
-  | 'chromium'
-  | 'firefox'
-  | 'webkit'
-  | 'network'
-  | 'turn'
-  | 'postgres'
-  | 'zookeeper'
-  | 'poppler'
-  | 'systemd'
-  | 'unshare'
-  | 'node-24'
+  'chromium' | 'firefox' | 'webkit' | 'network' | 'turn' | 'postgres' | 'zookeeper' | 'poppler' | 'systemd' | 'unshare'
 
 export interface Stage {
   readonly name: string
@@ -181,7 +171,6 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   'day-people': inWholeBrowser(npm('test:people', '--actions', '500')),
   outbox: needing(['network', 'unshare'], inAllEngines(inWholeBrowser(npm('test:outbox')))),
   package: npm('test:package', '--all'),
-  'package-node-24': needing(['node-24'], npm('test:package', 'node-24')),
   'package-node-soak': npm('test:package', 'node-soak'),
   zookeeper: zookeeper(),
   devices: needing(['turn', 'firefox'], devices('--long')),

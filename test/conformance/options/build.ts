@@ -51,7 +51,7 @@ async function bundle(): Promise<string> {
     input,
     platform: 'browser',
     plugins: [entry],
-    transform: { target: 'node20', define: { 'import.meta': '{}' } },
+    transform: { target: 'node26', define: { 'import.meta': '{}' } },
   })
   try {
     const { output } = await bundler.generate({ format: 'cjs', strict: true, codeSplitting: false })

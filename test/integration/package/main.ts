@@ -3,8 +3,8 @@
 // tries the quick set-ups, `-- --all` all of them, `-- NAME…` those whose names hold one of the
 // words, `-- commands` the commands of README and guides, and `-- testing` the examples of the
 // testing guide. `-- tutorial` follows the tutorial, and `-- clone` runs the developers' commands.
-// `-- node-device` follows the guide to Node as a device, and `-- node-24` does so on Node 24.
-// `-- node-soak` looks for leaks in `tabkeeper work`.
+// `-- node-device` follows the guide to Node as a device, and `-- node-soak` looks for leaks in
+// `tabkeeper work`.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -16,7 +16,6 @@ import { program } from './app.ts'
 import { checkBrowserNames } from './browser-names.ts'
 import { checkClone, checkCommands } from './commands.ts'
 import { checkDeclarations } from './declarations.ts'
-import { switchToNode24 } from './node-24.ts'
 import { checkNodeDevice } from './node-device.ts'
 import { soakWorker } from './node-soak.ts'
 import { checkOtherPlatforms } from './other-platforms.ts'
@@ -184,8 +183,7 @@ try {
     await soakWorker(join(temporary, 'node-soak'))
     say("a worker's heaps, descriptors and folders stay level")
   }
-  if (words.includes('node-24')) await switchToNode24(join(temporary, 'node-24'))
-  if (all || words.includes('node-device') || words.includes('node-24')) {
+  if (all || words.includes('node-device')) {
     await checkNodeDevice(tarball, join(temporary, 'node-device'))
     say('a Node process converts the photos of a phone for a laptop, across kill -9')
   }

@@ -1,14 +1,19 @@
-// Safari, Firefox to 140 and Chrome to 133 lack `Symbol.dispose` and `Symbol.asyncDispose`. Node 20
-// has them in its own realm only, so that a new realm is like these browsers. An application runs
-// there, made by a bundler from the installed package, and uses what waits.
+// Safari, Firefox to 140 and Chrome to 133 lack `Symbol.dispose` and `Symbol.asyncDispose`. An
+// application runs in a realm that hides them, made by a bundler from the installed package, and
+// uses what waits.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { createContext, runInContext } from 'node:vm'
 import { rolldown } from 'rolldown'
-import { WebSocket } from 'ws'
 
 const SYMBOLS = 'typeof Symbol.dispose + " " + typeof Symbol.asyncDispose'
+/** The symbols cannot be deleted, so this replaces `Symbol` by a copy that lacks them. */
+const HIDE_SYMBOLS = `{
+  const native = Symbol
+  const { dispose, asyncDispose, ...others } = Object.getOwnPropertyDescriptors(native)
+  globalThis.Symbol = Object.defineProperties((description) => native(description), others)
+}`
 const HOST = '127.0.0.1'
 
 /** Resolves with what it prints of itself. */
@@ -41,7 +46,7 @@ const GLOBALS = {
   AbortSignal,
   ArrayBuffer,
   Blob,
-  CustomEvent: globalThis.CustomEvent,
+  CustomEvent,
   DOMException,
   Event,
   EventTarget,
@@ -70,8 +75,9 @@ async function inNewRealm(folder: string, name: string, program: string): Promis
   const { output } = await bundle.generate({ format: 'iife', name: 'application', codeSplitting: false })
   await bundle.close()
   const realm = createContext({ ...GLOBALS })
+  runInContext(HIDE_SYMBOLS, realm)
   const before = runInContext(SYMBOLS, realm)
-  if (before !== 'undefined undefined') throw new Error(`A new realm already has the symbols: ${before}.`)
+  if (before !== 'undefined undefined') throw new Error(`The realm still has the symbols: ${before}.`)
   const { run } = runInContext(`${output[0].code}; application`, realm)
   const after = runInContext(SYMBOLS, realm)
   if (after !== 'symbol symbol') throw new Error(`${name} did not define the symbols: ${after}.`)
