@@ -11,8 +11,6 @@ import { plural, taskLabel } from './words.ts'
 const PAGE = 25
 /** The tasks of a queue up to this size are listed oldest first. Sorting reads the whole queue. */
 const SORTED_UP_TO = 1000
-/** Each job is stored in one more task with this name, which is `done` from the start. */
-const JOB_TASK = 'tabkeeper:job'
 /** Milliseconds after which the tasks are read again, even if their count has not changed. */
 const READ_AGAIN = 5000
 /**
@@ -77,9 +75,9 @@ export class QueuePanel {
     ({ id }) => id,
     (guest) => new GuestRow(guest),
   )
-  #jobsReadAt = Number.NEGATIVE_INFINITY
+  /** While this is open, the page remembers the jobs, so the next poll reads only their changes. */
+  #jobWatch: AsyncGenerator<unknown, void, undefined> | undefined
   #jobIds: ReadonlySet<string> = new Set()
-  #wasIdle = true
   readonly #none = h('p', { class: 'lead' })
   readonly #more = h('button', { type: 'button', hidden: true, click: () => this.#showMore() })
   /** The line that shows the error of the last read or action. */
@@ -208,16 +206,13 @@ export class QueuePanel {
    */
   async #readAll(signal: AbortSignal): Promise<void> {
     const queue = this.#queue
-    const [stored, { paused = false }, guests] = await Promise.all([queue.stats(), queue.config(), queue.guests()])
+    const [stats, { paused = false }, guests] = await Promise.all([queue.stats(), queue.config(), queue.guests()])
     this.#guests.show(guests)
     this.#guestList.hidden = guests.length === 0
     this.#isPaused = paused
-    const before = this.#withoutJobs(stored)
-    this.#showStats(before)
-    this.#chooseFor(before)
-    await this.#readJobs(countOf(stored, 'running') + countOf(stored, 'waiting') === 0)
-    const stats = this.#withoutJobs(stored)
     this.#showStats(stats)
+    this.#chooseFor(stats)
+    await this.#readJobs(signal)
     const group = this.#group
     // Listing tasks scans the whole queue, so changes in other groups do not trigger it.
     const count = countOf(stats, group)
@@ -229,27 +224,15 @@ export class QueuePanel {
     await this.#readTasks(group, stats, signal)
   }
 
-  /** Leaves out the tasks that store the jobs, because jobs have a list of their own. */
-  #withoutJobs(stats: QueueStats): QueueStats {
-    return { ...stats, done: Math.max(0, stats.done - this.#jobIds.size) }
-  }
-
-  /**
-   * Reads the jobs. This lists all task ids and reads all tasks of jobs, so it runs rarely, and when
-   * the queue gets work or runs out of it.
-   */
-  async #readJobs(isIdle: boolean): Promise<void> {
-    const hasChanged = isIdle !== this.#wasIdle
-    this.#wasIdle = isIdle
-    if (!hasChanged && this.#read.at > 0 && performance.now() - this.#jobsReadAt < READ_AGAIN) return
-    const all = await this.#queue.jobs()
-    this.#jobIds = new Set(all.map(({ id }) => id))
-    const jobs = all.slice(0, PAGE)
-    // A job may have been deleted since it was listed.
-    const read = await Promise.allSettled(jobs.map(async (job) => ({ job, progress: await job.progress() })))
-    this.#jobs.show(read.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])))
+  async #readJobs(signal: AbortSignal): Promise<void> {
+    const previous = this.#jobWatch
+    const watch = this.#queue.watchJobs({ signal })
+    this.#jobWatch = watch
+    const { value: jobs } = await watch.next().finally(() => previous?.return())
+    if (!jobs) return
+    this.#jobIds = new Set(jobs.map(({ job }) => job.id))
+    this.#jobs.show(jobs.slice(0, PAGE))
     this.#jobList.hidden = jobs.length === 0
-    this.#jobsReadAt = performance.now()
   }
 
   /** Selects the most urgent non-empty group, until the user picks a group or uses a task's row. */
@@ -277,16 +260,13 @@ export class QueuePanel {
   async #readTasks(group: Group, stats: QueueStats, signal: AbortSignal): Promise<void> {
     const count = countOf(stats, group)
     // Stopping at the known count ends the scan at the last match.
-    const wanted = Math.min(this.#shown, Math.max(count, 1))
-    const limit = wanted + (group === 'done' ? this.#jobIds.size : 0)
+    const limit = Math.min(this.#shown, Math.max(count, 1))
     const isSorted = NAMES.reduce((sum, name) => sum + countOf(stats, name), 0) <= SORTED_UP_TO
     const query: TaskQuery = { state: GROUPS[group], limit, signal }
     const found = new Map<string, TaskReport>()
     if (count > 0 || this.#tasks.size > 0)
-      for await (const report of this.#queue.tasks(isSorted ? { ...query, order: 'added' } : query)) {
-        if (report.name !== JOB_TASK) found.set(report.id, report)
-        if (found.size === wanted) break
-      }
+      for await (const report of this.#queue.tasks(isSorted ? { ...query, order: 'added' } : query))
+        found.set(report.id, report)
     // Keep the rows that the user has expanded or acted on, even if their task has left this group.
     const kept = [...this.#tasks].filter(([id, row]) => !found.has(id) && row.isInUse)
     await Promise.all(

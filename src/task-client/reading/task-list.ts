@@ -1,6 +1,7 @@
 import { unlessAborted } from '../../client/abort.ts'
 import { repeatable } from '../../client/retrying/after-stop.ts'
 import { leaseName, type QueuePaths } from '../../task-model/queue-paths.ts'
+import { headOf } from '../../task-model/records/job-records.ts'
 import { replacedBy } from '../../task-model/records/replaced.ts'
 import { noteDue, type ReportContext } from '../../task-model/report-basis.ts'
 import type { TaskFacts } from '../../task-model/task-facts.ts'
@@ -61,7 +62,7 @@ export async function* reportsOf(
       // that a task that ends in between is reported as ended, not as waiting. `facts` caches them.
       await facts.leases()
       for (const { id, record, stat } of await readTasks(context, paths, ids.slice(from, from + most), signal)) {
-        if (!mayMatch(record, wanted)) continue
+        if (headOf(record) !== null || !mayMatch(record, wanted)) continue
         const report = await reportOf(context, paths, id, record, stat, facts, states.has('waiting'))
         if (!states.has(report.state)) continue
         yield report
@@ -101,7 +102,7 @@ async function* candidates(
   }
   const ids: string[] = []
   for (const task of sorted) {
-    if (!mayMatch(task, wanted)) continue
+    if (task.head !== undefined || !mayMatch(task, wanted)) continue
     if (
       task.state === 'wait' &&
       leases !== null &&

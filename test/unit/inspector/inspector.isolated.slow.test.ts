@@ -86,7 +86,7 @@ test('a finished job counts as its items, which are listed by their numbers and 
   const numbers = Array.from({ length: 12 }, (_, at) => at)
   await queue.worker({ double: (number: number) => 2 * number })
   await (await queue.map('double', numbers, { id: 'holiday', batches: false })).result()
-  await vi.waitFor(async () => expect((await queue.stats()).done).toBe(13), 60_000)
+  await vi.waitFor(async () => expect((await queue.stats()).done).toBe(12), 60_000)
   const root = await show({ view: 'queues' })
   await find(root, '.jobs > li', '12 of 12 items done')
   await find(root, '.tasks > li[data-state="done"]')
@@ -127,10 +127,10 @@ test('a slow first read with outdated statistics does not hide the waiting tasks
   const outdated = { ...(await queue.stats()), waiting: 0, done: 1 }
   vi.spyOn(keeper, 'queue').mockReturnValue(queue)
   const stats = vi.spyOn(queue, 'stats').mockResolvedValue(outdated)
-  vi.spyOn(queue, 'jobs').mockImplementationOnce(async () => {
+  vi.spyOn(queue, 'watchJobs').mockImplementationOnce(async function* () {
     stats.mockRestore()
     await new Promise((resolve) => setTimeout(resolve, 2000))
-    return []
+    yield []
   })
   await find(await show({ view: 'queues' }), '.tasks > li', 'no worker has a handler for resize')
 })

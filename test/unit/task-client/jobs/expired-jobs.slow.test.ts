@@ -86,7 +86,9 @@ test('an import is resumed after 29 days', async () => {
   await serve()
   await interrupt()
   await collect(29 * DAY)
-  expect(await tabs.until(here.queue.jobs())).toEqual([])
+  // Only the job itself is left, without any item.
+  expect(await tabs.until(here.queue.jobs())).toMatchObject([{ id: 'j' }])
+  expect((await tabs.until(here.queue.tasks().next())).done).toBe(true)
   await tabs.until((await map(numbers(60))).added)
   await collect()
   expect([booked.sort((a, b) => Number(a) - Number(b)), await exists()]).toEqual([numbers(60), false])

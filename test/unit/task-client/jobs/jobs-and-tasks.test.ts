@@ -1,0 +1,87 @@
+// A job is stored among the tasks, but users never see it as one.
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import type { Job, MapOptions } from '../../../../src/task-client/jobs/job-types.ts'
+import { QueuePaths } from '../../../../src/task-model/queue-paths.ts'
+import { type FilePage, FileQueueTabs } from '../../tasks/file-queue-tabs.ts'
+
+let tabs: FileQueueTabs
+let here: FilePage
+beforeEach(async () => {
+  tabs = new FileQueueTabs()
+  here = await tabs.page()
+  await tabs.dispatch()
+})
+afterEach(async () => {
+  await tabs.close()
+  expect(tabs.problems).toEqual([])
+})
+
+async function add(inputs: readonly unknown[], options: MapOptions, name = 'read'): Promise<Job<unknown>> {
+  const job = await tabs.until(here.queue.map(name, inputs, options))
+  await tabs.until(job.added)
+  return job
+}
+
+async function stats() {
+  await tabs.pass(3000)
+  return tabs.until(here.queue.stats())
+}
+
+async function namesOf(reports: AsyncIterable<{ readonly name: string }>): Promise<string[]> {
+  const names: string[] = []
+  for await (const { name } of reports) names.push(name)
+  return names
+}
+
+test('counts and lists of tasks have the items of a job, but not the job', async () => {
+  const job = await add([1, 2], { id: 'a' })
+  expect(await stats()).toMatchObject({ waiting: 2, done: 0 })
+  await tabs.until(here.queue.worker({ read: () => null }))
+  await tabs.until(job.result())
+  expect(await stats()).toMatchObject({ waiting: 0, done: 2 })
+  for (const query of [{}, { state: 'done' }, { order: 'added', limit: 2 }, { order: 'id', limit: 2 }] as const) {
+    expect(await tabs.until(namesOf(here.queue.tasks(query)))).toEqual(['read', 'read'])
+    const lists = here.queue.watchTasks(query)
+    expect((await tabs.until(lists.next())).value).toMatchObject([{ name: 'read' }, { name: 'read' }])
+    await tabs.until(lists.return())
+  }
+  await tabs.until(job.delete())
+  expect(await stats()).toMatchObject({ done: 0 })
+})
+
+test('jobs and watchJobs list the same jobs, also empty ones and those with ids like items', async () => {
+  await tabs.until(here.queue.add('read', 1, { id: 'plain' }))
+  await add([], { id: 'empty' })
+  await add([1, 2], { id: 'full' })
+  await add([], { id: 'full:0123abcd:0' })
+  const lists = here.queue.watchJobs()
+  const { value: watched } = await tabs.until(lists.next())
+  await tabs.until(lists.return())
+  const ids = ['empty', 'full', 'full:0123abcd:0']
+  expect(watched?.map(({ job }) => job.id)).toEqual(ids)
+  expect((await tabs.until(here.queue.jobs())).map(({ id }) => id)).toEqual(ids)
+})
+
+test.each(['ends', 'is cancelled', 'is deleted'])('a dependent is not written until its job %s', async (end) => {
+  const job = await add([1, 2], { id: 'a' })
+  const sum = vi.fn(() => 'sum')
+  await tabs.until(here.queue.worker({ sum }))
+  const task = await tabs.until(here.queue.add('sum', null, { id: 'sum', after: [job], onDepFail: 'run' }))
+  const version = async () => (await tabs.until(here.tab.client.exists(new QueuePaths('q').record('sum'))))?.version
+  expect(await stats()).toMatchObject({ blocked: 1, delayed: 0 })
+  const before = await version()
+  await tabs.pass(20_000)
+  expect([await version(), sum.mock.calls.length]).toEqual([before, 0])
+  if (end === 'ends') await tabs.until(here.queue.worker({ read: () => null }))
+  else await tabs.until<unknown>(end === 'is cancelled' ? job.cancel() : job.delete())
+  expect(await tabs.until(task.result())).toBe('sum')
+})
+
+test('a dependent fails with its first job, although its second one is open', async () => {
+  const after = [await add([1], { id: 'a' }), await add([1], { id: 'b' })]
+  await tabs.until(here.queue.worker({ sum: () => null }))
+  const task = await tabs.until(here.queue.add('sum', null, { after }))
+  expect(await stats()).toMatchObject({ blocked: 1 })
+  await tabs.until((after[0] as Job<unknown>).cancel())
+  expect(await tabs.errorOf(task.result())).toMatchObject({ message: expect.stringContaining('the job a') })
+})
