@@ -1,5 +1,4 @@
 import type { Batch, BatchProgress } from '../index.ts'
-import { Changes, QUEUES } from '../stores/changes.ts'
 import { keepEqual } from '../stores/keep-equal.ts'
 import { asError, type Standing } from '../stores/source.ts'
 import { idOf } from './option-key.ts'
@@ -27,12 +26,10 @@ export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
     ['batch'],
     batch && String(idOf(batch)),
     unknown,
-    async (keeper, _, show, signal) => {
+    async (_keeper, _key, show, signal) => {
       if (batch === null) return
-      const ids = new Set(batch.map(({ id, storedId = id }) => storedId))
       const succeeded = new AbortController()
-      const concerns = (path: string): boolean => ids.has(path.slice(path.lastIndexOf('/') + 1))
-      const changes = new Changes(keeper, [QUEUES], concerns, AbortSignal.any([signal, succeeded.signal]))
+      const changes = batch.subscribe(AbortSignal.any([signal, succeeded.signal]))
       let shown: BatchProgress | null = null
       for (; !signal.aborted; await changes.next()) {
         try {

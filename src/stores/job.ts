@@ -1,16 +1,10 @@
 import { wait } from '../base/wait.ts'
-import type { AnyTasks, Job, JobProgress, Keeper, TaskMap, TaskQueue } from '../index.ts'
+import type { AnyTasks, Job, JobProgress, TaskMap, TaskQueue } from '../index.ts'
 import { badArgument, checkKeeper, checkOptions, checkQueue } from './arguments.ts'
-import { Changes, QUEUES } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
 import { acrossSessions } from './reading.ts'
 import { asError, type Follower, type Standing } from './source.ts'
 import { type KeeperOrPromise, type Store, storeOf } from './store.ts'
-
-/** A job has a znode here while a page adds its inputs. */
-const WRITERS = '/tk/job-writers'
-/** A file's znode below this one lists the browsers that store it. */
-const FILES = '/tk/files'
 
 /** The progress and the results of a job. */
 export interface JobStatus<Out> extends Standing {
@@ -98,15 +92,15 @@ class JobView<Out> {
   /**
    * Follows `onlyHere` of an ended job, which falls as its files are copied, until `stop` aborts.
    */
-  async followCopies(keeper: Keeper, job: Job<Out>, stop: AbortSignal): Promise<void> {
+  async followCopies(queue: TaskQueue<AnyTasks>, job: Job<Out>, stop: AbortSignal): Promise<void> {
     if (!this.#progress?.onlyHere) return
     const copied = new AbortController()
-    const changes = new Changes(keeper, [FILES], () => true, AbortSignal.any([stop, copied.signal]))
+    const changes = await queue.subscribeToFiles({ signal: AbortSignal.any([stop, copied.signal]) })
     while (this.#progress?.onlyHere && !stop.aborted) {
       await wait(COPIES_PAUSE)
-      if (!stop.aborted) await changes.next()
+      await changes.next()
       // `followJob` notices by itself that a job was deleted.
-      const progress = stop.aborted ? null : await job.progress().catch(() => this.#progress)
+      const progress = await job.progress().catch(() => this.#progress)
       if (stop.aborted) return
       this.#progress = keepEqual(this.#progress, progress)
       this.#show({ progress: this.#progress })
@@ -146,42 +140,33 @@ export function followJob<Out>(queue: string, results: boolean): Follower<JobSta
   return async (keeper, id, show, signal) => {
     const jobs = keeper.queue(queue)
     const find = () => acrossSessions(keeper, signal, () => jobs.job<Out>(id))
-    const stored = await jobs.storedJobId(id)
-    let deletions = 0
     let view: JobView<Out> | undefined
-    const concerns = (path: string, type: string): boolean => {
-      const name = path.slice(path.lastIndexOf('/') + 1)
-      if (type === 'NodeDeleted' && name === stored) deletions += 1
-      // The queue's own node lists the paused jobs.
-      if (path === `${QUEUES}/${queue}`) return true
-      // A task that stops the job's group loses its dead letter when it is retried or deleted.
-      if (type === 'NodeDeleted' && path === `${QUEUES}/${queue}/x/${name}` && view?.hasOpenItems) return true
-      return name === stored || name.startsWith(`${stored}:`) || name === `${queue}~${stored}`
-    }
-    const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)
+    /** Why the id may name another job than the one that `view` shows. */
+    const replaced = new Set<'deleted' | 'gap'>()
+    const changes = await jobs.subscribeToJob(id, {
+      signal,
+      hasOpenItems: () => view?.hasOpenItems === true,
+      onReplaced: (cause) => replaced.add(cause),
+    })
     let shown = 0
     while (!signal.aborted) {
       view = new JobView(show, signal, shown)
-      // After a deletion or a gap, the id may name another job.
-      const generation = deletions + changes.gaps
-      const isSameJob = (): boolean => generation === deletions + changes.gaps
-      while (!signal.aborted && isSameJob()) {
+      while (!signal.aborted && replaced.size === 0) {
         const job = await find()
         // The store waits for both, so that it shows the final progress before an error.
         const ends =
           job && (await Promise.allSettled([view.followProgress(jobs, job), results && view.followResults(job)]))
         const failure = ends?.find((end) => end.status === 'rejected')
         if (job === null || (failure && (await find()) === null)) show({ ...NO_JOB, isPending: false })
-        else if (isSameJob()) show({ isPending: false, error: failure ? asError(failure.reason) : null })
+        else if (replaced.size === 0) show({ isPending: false, error: failure ? asError(failure.reason) : null })
         const changed = new AbortController()
         // If its watch fails, so does the one below.
-        if (job !== null)
-          view.followCopies(keeper, job, AbortSignal.any([signal, changed.signal])).catch(() => undefined)
+        if (job !== null) view.followCopies(jobs, job, AbortSignal.any([signal, changed.signal])).catch(() => undefined)
         await changes.next().finally(() => changed.abort())
       }
-      if (deletions > 0) show({ results: NO_JOB.results })
-      shown = deletions > 0 ? 0 : view.shown
-      deletions = 0
+      if (replaced.has('deleted')) show({ results: NO_JOB.results })
+      shown = replaced.has('deleted') ? 0 : view.shown
+      replaced.clear()
     }
   }
 }

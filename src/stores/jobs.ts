@@ -1,6 +1,5 @@
 import type { AnyTasks, ListedJob, TaskMap, TaskQueue } from '../index.ts'
 import { checkKeeper, checkQueue } from './arguments.ts'
-import { acrossSessions } from './reading.ts'
 import type { Follower, Standing } from './source.ts'
 import { type KeeperOrPromise, type Store, storeOf } from './store.ts'
 
@@ -14,10 +13,9 @@ export const NO_JOBS: Jobs<never, never> = Object.freeze({ jobs: Object.freeze([
 
 /** Returns the function that follows the jobs of a queue by its name. */
 export function followJobs<Meta, Out>(): Follower<Jobs<Meta, Out>> {
-  return (keeper, name, show, signal) =>
-    acrossSessions(keeper, signal, async () => {
-      for await (const jobs of keeper.queue(name).watchJobs<Meta, Out>({ signal })) show({ jobs, isPending: false })
-    })
+  return async (keeper, name, show, signal) => {
+    for await (const jobs of keeper.queue(name).watchJobs<Meta, Out>({ signal })) show({ jobs, isPending: false })
+  }
 }
 
 /**

@@ -1,7 +1,6 @@
 import type { AnyTasks, TaskMap, TaskQuery, TaskQueue, TaskReport } from '../index.ts'
 import { checkKeeper, checkOptions, checkQueue } from './arguments.ts'
 import { keepEqual } from './keep-equal.ts'
-import { acrossSessions } from './reading.ts'
 import type { Follower, Standing } from './source.ts'
 import { type KeeperOrPromise, type Store, storeOf } from './store.ts'
 
@@ -23,15 +22,13 @@ export function followTasks(query: Omit<TaskQuery, 'signal'>): Follower<Tasks> {
   const { limit = TASKS_LIMIT } = query
   return async (keeper, name, show, signal) => {
     let shown = NO_TASKS.tasks
-    await acrossSessions(keeper, signal, async () => {
-      for await (const tasks of keeper.queue(name).watchTasks({ ...query, limit, signal })) {
-        // An unchanged report keeps its identity, also when its position in the list changes.
-        const before = new Map(shown.map((task) => [task.id, task]))
-        const next = tasks.map((task) => keepEqual(before.get(task.id), task))
-        if (next.length !== shown.length || next.some((task, at) => task !== shown[at])) shown = next
-        show({ tasks: shown, isPending: false })
-      }
-    })
+    for await (const tasks of keeper.queue(name).watchTasks({ ...query, limit, signal })) {
+      // An unchanged report keeps its identity, also when its position in the list changes.
+      const before = new Map(shown.map((task) => [task.id, task]))
+      const next = tasks.map((task) => keepEqual(before.get(task.id), task))
+      if (next.length !== shown.length || next.some((task, at) => task !== shown[at])) shown = next
+      show({ tasks: shown, isPending: false })
+    }
   }
 }
 

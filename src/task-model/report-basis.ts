@@ -1,3 +1,4 @@
+import { FILES } from '../files/records.ts'
 import type { QueueContext } from './queue-context.ts'
 
 /**
@@ -20,6 +21,11 @@ export class ReportBasis {
 
   constructor(onOutdated: () => void) {
     this.onOutdated = onOutdated
+  }
+
+  /** True if the reading has depended on this znode outside its queue. */
+  dependsOn(path: string): boolean {
+    return this.files.has(path) || [...this.roots].some((root) => root !== FILES && `${path}/`.startsWith(`${root}/`))
   }
 }
 

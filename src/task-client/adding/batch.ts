@@ -17,6 +17,7 @@ import { storedTaskId } from '../../task-model/task-ids.ts'
 import type { AddOptions, TaskHandle } from '../../task-model/task-types.ts'
 import type { ItemResult } from '../jobs/job-types.ts'
 import { warnOfStop } from '../reading/group-stops.ts'
+import { Subscription } from '../reading/queue-view.ts'
 import { type FollowTasks, resultStream } from '../reading/result-stream.ts'
 import { saveResults } from '../reading/saved-results.ts'
 import { waitForEnd } from '../reading/wait-for-end.ts'
@@ -76,6 +77,12 @@ export type Batch<Out> = TaskHandle<Out>[] & {
    * no new session follows.
    */
   events(options?: CallOptions): AsyncGenerator<BatchProgress, void, undefined>
+  /**
+   * Subscribes to the changes of the batch's tasks, for `useBatch`.
+   *
+   * @internal
+   */
+  subscribe(signal: AbortSignal): Subscription
 }
 
 /** How many tasks of a batch share one signal. */
@@ -185,9 +192,14 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
   const results = (options: CallOptions = {}): AsyncGenerator<ItemResult<Out>, void, undefined> =>
     resultStream(context, paths, follow, checkWait(options, SIGNAL))
 
+  function subscribe(signal: AbortSignal): Subscription {
+    const records = new Set(tasks.map(({ id }) => paths.record(storedTaskId(id))))
+    return new Subscription(context, { roots: [paths.tasks], signal, onChange: ({ path }) => records.has(path) })
+  }
+
   // Keeps unread results in memory, in case the queue deletes the tasks.
   saveResults(context, paths, handles)
-  const more = { result, results, progress: async () => progressOf(await readStates()), events }
+  const more = { result, results, progress: async () => progressOf(await readStates()), events, subscribe }
   const hidden = Object.entries(more).map(([name, value]) => [name, { value, enumerable: false }] as const)
   return Object.defineProperties(handles, Object.fromEntries(hidden)) as Batch<Out>
 }

@@ -88,7 +88,7 @@ class JobList extends WatchedIndex {
     if (isOutdated) for (const reading of this.#readings) reading.onOutdated()
     if (this.#changed.size < CHANGES_MAX) return
     this.#changed.clear()
-    this.hasGap = true
+    this.subscription.invalidate()
   }
 
   /** Returns the list to which the ids of the job's changed tasks are added. */

@@ -1,11 +1,12 @@
 import type { Zxid } from '../../base/zxid.ts'
-import { eventsAcrossSessions } from '../../client/retrying/across-sessions.ts'
-import { untilAnswered } from '../../client/retrying/retry.ts'
+import { endingOnAbort } from '../../client/abort.ts'
+import type { WatchNotice } from '../../client/api.ts'
 import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { attemptOf, type RecordState, readRecord } from '../../task-model/records/task-record.ts'
 import { displayPart } from '../../task-model/values/value.ts'
+import { Subscription, type WatchCause } from './queue-view.ts'
 
 /**
  * A change of a task, from `queue.events` or `queue.listen`. Its `kind` is one of:
@@ -35,42 +36,41 @@ export type QueueEvent =
   | { readonly kind: 'collected'; readonly id: string }
   | { readonly kind: 'resync' }
 
-/** Implements `queue.events` with a recursive watch on the task records, across sessions. */
-export async function* queueEvents(
+/** The most changes that are buffered for a slow consumer. Beyond that, it gets `resync` instead. */
+const BUFFER_MAX = 4096
+
+/** Implements `queue.events`. */
+export const queueEvents = (
   context: QueueContext,
   paths: QueuePaths,
   signal?: AbortSignal,
-): AsyncGenerator<QueueEvent, void, undefined> {
-  const emitted = new Map<string, Emitted>()
-  const { client } = context
-  // `eventsAcrossSessions` calls this once per session. Each session has its own client, so a
-  // client other than the first one means that the session was replaced, and `resync` is due.
-  const live = (session: QueueContext) => changes(session, paths, emitted, session.client !== client, signal)
-  yield* eventsAcrossSessions(context, live, signal)
-}
+): AsyncGenerator<QueueEvent, void, undefined> => endingOnAbort(events(context, paths, signal), signal)
 
 /**
- * Yields the changes during one session. With `resync`, it starts with a `resync` event, because
- * changes before this session were missed. For each watch event it reads the task's *record* (its
- * znode), whose state is `wait` until the task has ended. `emitted` suppresses duplicates.
+ * For each change it reads the task's *record* (its znode), whose state is `wait` until the task
+ * has ended. `emitted` suppresses duplicates.
  */
-async function* changes(
-  { client }: QueueContext,
+async function* events(
+  context: QueueContext,
   paths: QueuePaths,
-  emitted: Map<string, Emitted>,
-  resync: boolean,
-  signal?: AbortSignal,
+  signal: AbortSignal | undefined,
 ): AsyncGenerator<QueueEvent, void, undefined> {
-  const notices = await untilAnswered(client, () =>
-    client.watch(paths.tasks, { recursive: true, ...(signal === undefined ? {} : { signal }) }),
-  )
-  if (resync) yield { kind: 'resync' }
-  for await (const { type, path, zxid } of notices) {
-    if (type === 'lost') continue
-    if (type === 'resync') {
+  const emitted = new Map<string, Emitted>()
+  let buffer: (WatchNotice | 'gap')[] = []
+  const onChange = (change: WatchNotice | 'gap'): boolean => {
+    if (buffer.push(change) > BUFFER_MAX) buffer = ['gap']
+    return true
+  }
+  const onWatching = (cause: WatchCause): unknown => cause === 'gap' && onChange('gap')
+  using subscription = new Subscription(context, { roots: [paths.tasks], signal, onChange, onWatching })
+  for (;;) {
+    while (buffer.length === 0) await subscription.next()
+    const change = buffer.shift() as WatchNotice | 'gap'
+    if (change === 'gap') {
       yield { kind: 'resync' }
       continue
     }
+    const { type, path, zxid } = change
     const place = paths.parse(path)
     if (place.kind !== 'record') continue
     const { id } = place
@@ -79,10 +79,10 @@ async function* changes(
       yield { kind: 'collected', id }
       continue
     }
-    const node = await readNode(client, path, signal)
+    const node = await subscription.read(({ client }) => readNode(client, path, signal))
     const record = readRecord(node?.data ?? null)
-    // The task was deleted meanwhile. A later watch event reports that.
-    if (node === null || record === null) continue
+    // The task was deleted meanwhile, or the session has ended. A later event reports that.
+    if (!node || record === null) continue
     const known = emitted.get(id)
     const { mzxid } = node.stat
     // `isKnown`: the event has a zxid. ZooKeeper servers before 3.9 send none.

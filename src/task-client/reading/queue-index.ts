@@ -56,7 +56,7 @@ class QueueIndex extends WatchedIndex {
     // An index may be held without being read. From this size on, a scan costs hardly more.
     if (this.#changed.size <= this.#tasks.size + READ_MAX) return
     this.#changed.clear()
-    this.hasGap = true
+    this.subscription.invalidate()
   }
 
   async read({ scopes = ['all'], order }: IndexQuery): Promise<IndexedTasks> {
@@ -80,7 +80,7 @@ class QueueIndex extends WatchedIndex {
     const changed = [...outdated]
     for (let from = 0; from < changed.length; from += READ_MAX) {
       const ids = changed.slice(from, from + READ_MAX)
-      const found = await readTasks(this.context, this.paths, ids, this.dropped)
+      const found = await readTasks(this.context, this.paths, ids, this.subscription.signal)
       const byId = new Map(found.map(({ id, record, stat }) => [id, factsOf(id, record, stat)]))
       for (const id of ids) this.#replace(id, byId.get(id))
     }

@@ -1,17 +1,14 @@
-// Repeats a reading of reports whenever something that it has depended on changes: a znode of the
-// queue, or a part of its ReportBasis. While nothing changes, it reads nothing.
-import { endingOnAbort, unlessAborted } from '../../client/abort.ts'
-import type { WatchNotice } from '../../client/api.ts'
-import { forReads, pinSession } from '../../client/retrying/across-sessions.ts'
-import { sessionIsOver } from '../../client/retrying/retry.ts'
-import { FILES } from '../../files/records.ts'
-import { WakeSignal } from '../../recipes/wake-signal.ts'
+// Repeats a *reading* (a function that reads a list or a report) whenever something that it has
+// depended on changes: a znode of the queue, or something that it has noted in its ReportBasis.
+// Each change asks for a pause before the next reading, and the shortest pause applies.
+import { swallow } from '../../base/debug.ts'
+import { endingOnAbort, onAbort, unlessAborted } from '../../client/abort.ts'
 import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { ReportBasis, type ReportContext } from '../../task-model/report-basis.ts'
 import { onAwaited } from './awaited.ts'
-import { watchBelow } from './watch-below.ts'
+import { Subscription } from './queue-view.ts'
 
 export const NEVER: number = Number.POSITIVE_INFINITY
 /** The shortest time between two lists, in milliseconds. */
@@ -26,6 +23,7 @@ const CLOCK_CHECK = 10_000
 
 /** A reading, and the least milliseconds between it and the next one, by the cause of that. */
 export interface Reading<T> {
+  /** Must not resolve with undefined. */
   readonly read: (context: ReportContext) => Promise<T>
   /** After a due time, or if changes may have been missed. */
   readonly pause: number
@@ -39,97 +37,70 @@ export const watchReading = <T>(
   context: QueueContext,
   paths: QueuePaths,
   reading: Reading<T>,
-): AsyncGenerator<T, void, undefined> => endingOnAbort(inEachSession(context, paths, reading), reading.signal)
+): AsyncGenerator<T, void, undefined> => endingOnAbort(readings(context, paths, reading), reading.signal)
 
-async function* inEachSession<T>(
+async function* readings<T>(
   context: QueueContext,
   paths: QueuePaths,
   reading: Reading<T>,
 ): AsyncGenerator<T, void, undefined> {
-  const { renewed } = forReads(context)
-  for (;;) {
-    const session = pinSession(context)
-    try {
-      yield* inSession(session, paths, reading)
-    } catch (error) {
-      if (!sessionIsOver(error) || renewed === undefined || session.client.state === 'connected') throw error
-      // The next client may be able to read before it has a session.
-      if (context.client === session.client) await renewed(reading.signal)
-    }
-  }
-}
-
-async function* inSession<T>(
-  session: QueueContext,
-  paths: QueuePaths,
-  reading: Reading<T>,
-): AsyncGenerator<T, void, undefined> {
-  const { client, clock, wallTime } = session
-  const stop = new AbortController()
-  const signal = AbortSignal.any([stop.signal, reading.signal ?? stop.signal])
-  const news = new WakeSignal()
-  const watched = new Set<string>()
-  const onOutdated = (): void => changed(reading.pause)
-  let basis = new ReportBasis(onOutdated)
+  const { clock, wallTime } = context
+  let basis = new ReportBasis(() => undefined)
   /** The shortest pause that a change since the start of the last reading has asked for. */
   let pause = NEVER
-  let failure: { readonly error: unknown } | undefined
+  using subscription = new Subscription(context, {
+    roots: [paths.root],
+    signal: reading.signal,
+    onChange: ({ path }) => shortenPause(pauseAfterChange(path)),
+    onWatching: () => shortenPause(reading.pause),
+  })
+  const { signal } = subscription
 
-  function changed(after: number): void {
-    if (after < pause) news.wake()
-    pause = Math.min(pause, after)
+  /** Returns true if the pause has become shorter. */
+  function shortenPause(to: number): boolean {
+    if (to >= pause) return false
+    pause = to
+    return true
   }
 
-  function watch(root: string, pauseOf: (notice: WatchNotice) => number): void {
-    if (watched.has(root)) return
-    watched.add(root)
-    const listener = (notice: WatchNotice): void => changed(notice.type === 'lost' ? NEVER : pauseOf(notice))
-    watchBelow(session, root, listener, signal).catch((error: unknown) => {
-      failure = { error }
-      news.wake()
-    })
+  function pauseAfterChange(path: string): number {
+    if (!`${path}/`.startsWith(`${paths.root}/`)) return basis.dependsOn(path) ? LONG_PAUSE : NEVER
+    const place = paths.parse(path)
+    if (place.kind === 'record' || place.kind === 'lease') return reading.pauseAfter(place.id)
+    return ['config', 'lead', 'worker'].includes(place.kind) ? reading.pauseAfter(null) : NEVER
   }
 
-  const dependsOn = (root: string, path: string): boolean =>
-    basis.roots.has(root) && (root !== FILES || path === root || basis.files.has(path))
+  function read(session: QueueContext): Promise<T> {
+    const outdate = (after: number): unknown => shortenPause(after) && subscription.wake()
+    pause = NEVER
+    basis.inUse.abort()
+    basis = new ReportBasis(() => outdate(reading.pause))
+    onAwaited(session.client, (path) => basis.waiting.has(path) && outdate(LONG_PAUSE), basis.inUse.signal)
+    return unlessAborted(reading.read({ ...session, basis }), signal)
+  }
 
   /** `readAt` and `wallAt` are the two clocks at the end of the last reading. */
   async function untilOutdated(readAt: number, wallAt: number): Promise<void> {
     for (;;) {
-      if (failure !== undefined) throw failure.error
       const passed = Math.max(clock.now() - readAt, wallTime() - wallAt)
       const left = Math.min(pause, Math.max(basis.validFor, reading.pause)) - passed
       if (left <= 0) return
-      const cancel = left === NEVER ? undefined : clock.after(Math.min(left, CLOCK_CHECK), () => news.wake())
-      await unlessAborted(news.wait(), signal).finally(cancel)
+      const cancel = left === NEVER ? undefined : clock.after(Math.min(left, CLOCK_CHECK), () => subscription.wake())
+      await subscription.next().finally(cancel)
     }
   }
 
   // The consumer may never resume this generator after it has aborted the signal.
-  signal.addEventListener('abort', () => basis.inUse.abort())
-  try {
-    watch(paths.root, ({ type, path }) => {
-      if (type === 'resync' || type === 'resumed') return reading.pause
-      const place = paths.parse(path)
-      if (place.kind === 'record' || place.kind === 'lease') return reading.pauseAfter(place.id)
-      return ['config', 'lead', 'worker'].includes(place.kind) ? reading.pauseAfter(null) : NEVER
-    })
-    onAwaited(client, (path) => basis.waiting.has(path) && changed(LONG_PAUSE), signal)
-    // The watch normally begins before this reply, so that the first reading is not repeated.
-    await unlessAborted(readNode(client, paths.ctl), signal)
-    for (;;) {
-      pause = NEVER
-      basis.inUse.abort()
-      basis = new ReportBasis(onOutdated)
-      const value = await unlessAborted(reading.read({ ...session, basis }), signal)
-      for (const root of basis.roots) watch(root, ({ path }) => (dependsOn(root, path) ? LONG_PAUSE : NEVER))
-      const readAt = clock.now()
-      const wallAt = wallTime()
-      yield value
-      await untilOutdated(readAt, wallAt)
-    }
-  } finally {
-    basis.inUse.abort()
-    stop.abort()
+  onAbort(signal, () => basis.inUse.abort())
+  // The watch normally begins before this reply, so that the first reading is not repeated. If
+  // the request fails, the reading meets the same error.
+  await unlessAborted(readNode(context.client, paths.ctl).catch(swallow()), signal)
+  while (!signal.aborted) {
+    const value = await subscription.read(read)
+    for (const root of basis.roots) subscription.add(root)
+    const readAt = clock.now()
+    const wallAt = wallTime()
+    if (value !== undefined) yield value
+    await untilOutdated(readAt, wallAt)
   }
 }
