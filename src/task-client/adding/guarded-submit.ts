@@ -1,18 +1,17 @@
-import { hasCode, KeeperError } from '../../base/errors.ts'
+import { KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
 import type { NodeData } from '../../client/retrying/nodes.ts'
-import { rethrowAsUncertain, settleOutcome } from '../../client/retrying/retry.ts'
-import { needBuckets, REPAIRS_MAX, readNode, repairQueue } from '../../task-model/nodes.ts'
+import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { entryOf } from '../../task-model/records/job-records.ts'
-import { isSameCall } from '../../task-model/records/nonce.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../../task-model/records/task-record.ts'
 import { storedJobId } from '../../task-model/task-ids.ts'
-import { type FailedOp, failedOp, submit } from '../../task-model/transitions.ts'
+import { submit } from '../../task-model/transitions.ts'
+import { commitTasks } from './commit-tasks.ts'
 import { type DedupRule, noteStored, type Overlap, planKey, unlessOvertaken } from './deduplication.ts'
-import { differenceFrom, taken } from './known-id.ts'
+import { checkSameCall, taken } from './known-id.ts'
 import type { Turn } from './write-order.ts'
 
 /**
@@ -49,14 +48,16 @@ export const isGuarded = ({ record, dedup, joinsSameId }: Omit<GuardedTask, 'id'
 /** A file of the task has been deleted, and must be stored again. Nothing was added. */
 export class FilesGone extends Error {}
 
-/** Resolves with the error for a task whose id `node` has, or with null if it joins that task. */
-export async function refusalOf(
+/** Resolves with the id of a task whose id `node` has, if it joins that task. Rejects otherwise. */
+export async function joinSameId(
   client: ZnodeClient,
   paths: QueuePaths,
   task: GuardedTask,
   node: NodeData,
-): Promise<KeeperError | null> {
-  return task.joinsSameId ? differenceFrom(client, paths, task, node) : taken(task.id, readRecord(node.data))
+): Promise<string> {
+  if (!task.joinsSameId) throw taken(task.id, readRecord(node.data))
+  await checkSameCall(client, paths, task, node)
+  return task.id
 }
 
 export const noDependency = (id: string): KeeperError =>
@@ -88,11 +89,7 @@ export async function wouldJoin(context: QueueContext, paths: QueuePaths, task: 
   const { id, record, dedup } = task
   const read = (one: string) => readNode(client, paths.record(one))
   const node = await read(id)
-  if (node !== null) {
-    const refusal = await refusalOf(client, paths, task, node)
-    if (refusal !== null) throw refusal
-    return id
-  }
+  if (node !== null) return joinSameId(client, paths, task, node)
   for (const dependency of record.after) if ((await read(dependency)) === null) throw noDependency(dependency)
   const plan = dedup === null ? null : await planKey(context, paths, task, dedup)
   return plan !== null && 'join' in plan ? plan.join : null
@@ -113,75 +110,50 @@ export async function submitGuarded(
   { turn = null, signal }: { readonly turn?: Turn | null; readonly signal?: AbortSignal | undefined } = {},
 ): Promise<string> {
   const { client } = context
-  const { id, record, also = [], afterVersion: version = -1 } = task
+  const { id, record, replaces, followers = [], also = [], afterVersion: version = -1 } = task
   const checks = record.after.map((dependency): Op => ({ op: 'check', path: paths.record(dependency), version }))
-  const followers = (task.followers ?? []).map((one) => submit(paths, one.id, encodeRecord(one.record)))
-  for (let repairs = 0, isAgain = false; ; isAgain = true) {
-    // Read the deduplication key, if any. The resulting plan either names a task to join, or has
-    // the record to write and the operations that update the key and the task that had it before.
-    // Those operations are version-checked, so they fail if either node has changed since this
-    // read.
+  const creates = followers.map((one) => submit(paths, one.id, encodeRecord(one.record)))
+  for (let isFirst = true; ; isFirst = false) {
+    // The plan either names a task to join, or has the record to write and the operations on the
+    // deduplication key and its holder. Those fail if either node has changed since it was read.
     const keyPlan =
-      task.dedup === null
-        ? { ops: followers, record }
-        : await unlessAborted(planKey(context, paths, task, task.dedup), signal)
+      task.dedup === null ? { ops: [], record } : await unlessAborted(planKey(context, paths, task, task.dedup), signal)
     if ('join' in keyPlan) {
       // The key's holder does not excuse a call that differs from the one with its id.
       const known = record.inputDigest === undefined ? null : await readNode(client, paths.record(id))
-      const difference = known && (await differenceFrom(client, paths, task, known))
-      if (difference !== null) throw difference
+      if (known !== null) await checkSameCall(client, paths, task, known)
       return keyPlan.join
     }
     // This follows the reads, because a later call may store its task while they are in flight.
     const plan = unlessOvertaken(paths, task, keyPlan)
-    let failed: FailedOp | null
-    try {
-      const data = encodeRecord(plan.record)
-      const own: Op =
-        task.replaces === undefined
-          ? submit(paths, id, data)
-          : { op: 'setData', path: paths.record(id), data, version: task.replaces }
-      const ops = [...checks, own, ...plan.ops, ...also]
-      const write = () => {
-        // Creates missing parent nodes. These requests are executed before the `multi`.
-        const others = task.dedup === null ? followers.map(({ path }) => path) : [paths.key(record.dedup)]
-        needBuckets(client, [paths.record(id), ...others])
-        return client.multi(ops)
-      }
-      await (turn === null || isAgain ? write() : turn.write(write, signal))
-      break
-    } catch (error) {
-      // After this `sync`, a read shows whether the write was applied.
-      if (hasCode(error, 'ConnectionLoss')) await settleOutcome(client, paths.root).catch(rethrowAsUncertain)
-      failed = failedOp(error)
-      if (failed === null && !hasCode(error, 'ConnectionLoss')) throw error
-    }
-    const node = await readNode(client, paths.record(id))
-    const found = readRecord(node?.data ?? null)
-    // An earlier try has added the task, and only its reply was lost.
-    if (isSameCall(found, record)) break
-    if (failed === null) continue
-    // The index of the failed operation identifies the condition, by the order of `ops` above.
-    const { index, code } = failed
+    const data = encodeRecord(plan.record)
+    const own: Op =
+      replaces === undefined
+        ? submit(paths, id, data)
+        : { op: 'setData', path: paths.record(id), data, version: replaces }
+    const commit = () => commitTasks(client, paths, [...checks, own, ...plan.ops, ...creates, ...also], [task])
+    const refusal = await (isFirst && turn !== null ? turn.write(commit, signal) : commit())
+    if (refusal === null) break
+    const { op, error, duplicates } = refusal
+    const { code } = error
+    const duplicate = duplicates.get(task)
+    // The connection was lost before the write was applied.
+    if (op === undefined) continue
     // The record that was to be replaced has changed, or is gone.
-    if (index === checks.length && task.replaces !== undefined) return id
-    const lacksDependency = index < checks.length && (code === 'NoNode' || code === 'BadVersion')
-    // A task may outlast its dependencies, and its call must still find it. An item needs its job.
-    const isKnownTask = node !== null && entryOf(id, record).kind === 'task'
-    if (lacksDependency && !isKnownTask) throw noDependency(record.after[index] ?? '')
-    if (index > checks.length + plan.ops.length && code === 'NoNode') throw new FilesGone()
-    // Any other NoNode means that some of the queue's own znodes are missing, and they are
-    // recreated. BadVersion or NodeExists in `plan.ops` means that the deduplication key or its
-    // task has changed, so plan again.
-    if (lacksDependency || (index === checks.length && code === 'NodeExists')) {
-      if (node === null) continue
-      const refusal = await refusalOf(client, paths, task, node)
-      if (refusal !== null) throw refusal
-      return id
-    } else if (code === 'NodeExists' && index <= checks.length + followers.length) {
-      throw taken(task.followers?.[index - checks.length - 1]?.id ?? id, null)
-    } else if (code === 'NoNode' && ++repairs <= REPAIRS_MAX) await repairQueue(client, paths)
-    else if (code !== 'BadVersion' && code !== 'NodeExists') throw new KeeperError(code)
+    if (op === own && replaces !== undefined) return id
+    if (op === own && code === 'NodeExists' && duplicate) return joinSameId(client, paths, task, duplicate)
+    const dependency = record.after[checks.indexOf(op)]
+    if (dependency !== undefined && (code === 'NoNode' || code === 'BadVersion')) {
+      // A task may outlast its dependencies, and its call must still find it. An item needs its job.
+      if (duplicate && entryOf(id, record).kind === 'task') return joinSameId(client, paths, task, duplicate)
+      throw noDependency(dependency)
+    }
+    const follower = followers[creates.indexOf(op)]
+    if (follower !== undefined && code === 'NodeExists') throw taken(follower.id, null)
+    if (also.includes(op) && code === 'NoNode') throw new FilesGone()
+    // If a node has changed since it was read, such as the key or its holder, plan again.
+    const hasChanged = code === 'BadVersion' || code === 'NodeExists' || (code === 'NoNode' && op.op !== 'create')
+    if (!hasChanged) throw new KeeperError(code)
   }
   noteStored(task)
   return id

@@ -31,31 +31,31 @@ export function taken(id: string, found: TaskRecord | null): KeeperError {
   return otherTask(id, found.name, 'id', `exists, with the name ${found.name}`)
 }
 
-/** Resolves with the error for a call that differs from the one that has added `node`, or null. */
-export async function differenceFrom(
+/** Rejects with NodeExists if the call differs from the one that has added `node`. */
+export async function checkSameCall(
   client: ZnodeClient,
   paths: QueuePaths,
   { id, record }: { readonly id: string; readonly record: TaskRecord },
   node: NodeData,
-): Promise<KeeperError | null> {
+): Promise<void> {
   const found = readRecord(node.data)
-  if (found?.name !== record.name) return taken(id, found)
+  if (found?.name !== record.name) throw taken(id, found)
   // A job compares its whole call before it writes: see jobs/compare-inputs.ts.
-  if (entryOf(id, record).kind !== 'task') return null
+  if (entryOf(id, record).kind !== 'task') return
   const differs = (path: string, how: string): KeeperError => otherTask(id, found.name, path, `was added ${how}`)
   // STORED(0.9): Its tasks have no digest. Neither has a task that was added without an id.
-  if ((found.inputDigest ?? record.inputDigest) !== record.inputDigest) return differs('input', 'with another input')
+  if ((found.inputDigest ?? record.inputDigest) !== record.inputDigest) throw differs('input', 'with another input')
   if (!areSameLabels(found.requires, record.requires))
-    return differs('requires', `with requires ${JSON.stringify(found.requires)}`)
+    throw differs('requires', `with requires ${JSON.stringify(found.requires)}`)
   // The mode `rerun` gives a task a dependency that its call has not named.
-  if (record.after.length === 0 && found.dedup !== '') return null
-  if (found.after.join() !== record.after.join()) return differs('after', `with after ${JSON.stringify(found.after)}`)
+  if (record.after.length === 0 && found.dedup !== '') return
+  if (found.after.join() !== record.after.join()) throw differs('after', `with after ${JSON.stringify(found.after)}`)
   let replaced: string | undefined
   const dependencies = record.after.map((one) => paths.record(one))
   await readNodes(client, dependencies, (at, dependency) => {
     if (dependency !== null && isNewer(dependency, node)) replaced ??= record.after[at]
   })
-  return replaced === undefined ? null : differs('after', `before its dependency ${replaced} was replaced`)
+  if (replaced !== undefined) throw differs('after', `before its dependency ${replaced} was replaced`)
 }
 
 /** True if the dependency was added after the task. A job may have overwritten an expired one. */

@@ -1,18 +1,12 @@
-import { hasCode } from '../../base/errors.ts'
 import { abortError, onAbort } from '../../client/abort.ts'
-import type { ZnodeClient } from '../../client/api.ts'
 import { pinSession } from '../../client/retrying/across-sessions.ts'
-import { type NodeData, readNodes } from '../../client/retrying/nodes.ts'
-import { rethrowAsUncertain, untilConnected } from '../../client/retrying/retry.ts'
-import { needBuckets, REPAIRS_MAX, repairQueue } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
-import { isSameCall } from '../../task-model/records/nonce.ts'
-import { encodeRecord, readRecord } from '../../task-model/records/task-record.ts'
+import { encodeRecord } from '../../task-model/records/task-record.ts'
 import * as transitions from '../../task-model/transitions.ts'
-import { failedOp } from '../../task-model/transitions.ts'
-import { type GuardedTask, isGuarded, refusalOf, submitGuarded } from './guarded-submit.ts'
-import { commitShares, planShare, type Share } from './shared-submit.ts'
+import { commitTasks } from './commit-tasks.ts'
+import { type GuardedTask, isGuarded, joinSameId, submitGuarded } from './guarded-submit.ts'
+import { commitShares, planShare } from './shared-submit.ts'
 
 interface Submission extends GuardedTask {
   readonly bytes: Uint8Array
@@ -55,9 +49,7 @@ function takeBatch(pending: Submission[], tasksMax: number): Submission[] {
 
 /**
  * Adds tasks without files, so that those that are added together share transactions. Only the
- * tasks of ordered groups may have conditions, such as dependencies or a deduplication key. A task
- * is one znode, whose data is its *record*. The task's id and the call's identity are fixed before
- * the first write. So after a lost reply, a retry can recognize that its earlier write succeeded.
+ * tasks of ordered groups may have conditions, such as dependencies or a deduplication key.
  */
 export class Submitter {
   readonly #context: QueueContext
@@ -120,14 +112,8 @@ export class Submitter {
    * Writes each group's tasks on their own. Its later tasks share transactions again after that.
    */
   #sendApart(tasks: readonly Submission[]): void {
-    const byGroup = new Map<string, Submission[]>()
-    for (const task of tasks) {
-      const { group } = task.record
-      const own = byGroup.get(group) ?? []
-      own.push(task)
-      byGroup.set(group, own)
-    }
-    for (const [group, own] of byGroup) {
+    for (const group of new Set(tasks.map(({ record }) => record.group))) {
+      const own = tasks.filter(({ record }) => record.group === group)
       const later: Submission[] = []
       this.#apart.set(group, later)
       void this.#sendInOrder(own).then(() => {
@@ -163,92 +149,40 @@ export class Submitter {
       if (tasks.length === 1) {
         for (const task of mark(tasks, 'sent'))
           task.resolve(await submitGuarded(session, this.#paths, task, { signal: task.signal }))
-      } else if (!(await this.#tryShared(session, tasks))) return mark(tasks, 'unsent')
+        return []
+      }
+      const planned = await Promise.all(tasks.map((task) => planShare(session, this.#paths, task)))
+      const sent = new Set(mark(tasks, 'sent'))
+      const shares = planned.filter(({ task }) => sent.has(task))
+      if (!(await commitShares(session.client, this.#paths, shares))) return mark(tasks, 'unsent')
+      for (const { task, outcome } of shares) {
+        if ('id' in outcome) task.resolve(outcome.id)
+        else task.reject(outcome.error)
+      }
     } catch (error) {
       for (const task of tasks) task.reject(error)
     }
     return []
   }
 
-  /** Tries to add the tasks in one transaction. Resolves with true if that has settled them. */
-  async #tryShared(session: QueueContext, tasks: readonly Submission[]): Promise<boolean> {
-    const planned = await Promise.all(tasks.map((task) => planShare(session, this.#paths, task)))
-    const sent = new Set(mark(tasks, 'sent'))
-    const shares = planned.filter((_, at) => sent.has(tasks[at] as Submission))
-    if (!(await commitShares(session, this.#paths, shares))) return false
-    for (const [at, task] of [...sent].entries()) {
-      const { outcome } = shares[at] as Share
-      if ('id' in outcome) task.resolve(outcome.id)
-      else task.reject(outcome.error)
-    }
-    return true
-  }
-
-  /**
-   * Writes one batch without conditions, and settles its promises. If a parent znode is missing, it
-   * recreates the queue's znodes and retries.
-   */
-  async #send(batch: Submission[]): Promise<void> {
+  /** Writes one batch without conditions, and settles its promises. */
+  async #send(batch: readonly Submission[]): Promise<void> {
     const { client } = this.#context
-    let left: readonly Submission[] = batch
-    let repairs = 0
     try {
-      while (left.length > 0) {
-        try {
-          left = await this.#try(client, left)
-        } catch (error) {
-          if (failedOp(error)?.code !== 'NoNode' || ++repairs > REPAIRS_MAX) throw error
-          await repairQueue(client, this.#paths)
-        }
+      for (let left = batch; left.length > 0;) {
+        const ops = left.map(({ id, bytes }) => transitions.submit(this.#paths, id, bytes))
+        const refusal = await commitTasks(client, this.#paths, ops, left)
+        if (refusal === null) break
+        const { error, duplicates } = refusal
+        if (error.code !== 'NodeExists') throw error
+        for (const [task, node] of duplicates)
+          await joinSameId(client, this.#paths, task, node).then(task.resolve, task.reject)
+        left = left.filter((task) => !duplicates.has(task))
       }
-      for (const submission of batch) submission.resolve(submission.id)
+      // The promises of duplicates are settled already, and keep their outcomes.
+      for (const task of batch) task.resolve(task.id)
     } catch (error) {
-      // This has no effect on tasks whose promises are settled.
-      for (const submission of batch) submission.reject(error)
+      for (const task of batch) task.reject(error)
     }
-  }
-
-  /** Tries to add all tasks of `left` in one transaction. Resolves with those to try again. */
-  async #try(client: ZnodeClient, left: readonly Submission[]): Promise<readonly Submission[]> {
-    // Create the missing parent nodes (buckets). There is no need to wait, because a session's
-    // requests are executed in order.
-    needBuckets(
-      client,
-      left.map(({ id }) => this.#paths.record(id)),
-    )
-    try {
-      await client.multi(left.map(({ id, bytes }) => transitions.submit(this.#paths, id, bytes)))
-      return []
-    } catch (error) {
-      if (hasCode(error, 'ConnectionLoss')) {
-        await untilConnected(client).catch(rethrowAsUncertain)
-        return left
-      }
-      if (failedOp(error)?.code !== 'NodeExists') throw error
-      return this.#withoutExisting(client, left)
-    }
-  }
-
-  /**
-   * Resolves with the tasks whose ids are free. The others are duplicates, or an earlier try has
-   * added them and its reply was lost. All ids are read together, because after a reload most of
-   * them may exist, and the error names only the first.
-   */
-  async #withoutExisting(client: ZnodeClient, left: readonly Submission[]): Promise<readonly Submission[]> {
-    const existing = new Map<Submission, NodeData>()
-    const nodes = left.map(({ id }) => this.#paths.record(id))
-    await readNodes(client, nodes, (at, node) => {
-      if (node !== null) existing.set(left[at] as Submission, node)
-    })
-    let isAdded = false
-    for (const [submission, node] of existing) {
-      const isOwn = isSameCall(readRecord(node.data), submission.record)
-      isAdded ||= isOwn
-      const refusal = isOwn ? null : await refusalOf(client, this.#paths, submission, node)
-      if (refusal === null) submission.resolve(submission.id)
-      else submission.reject(refusal)
-    }
-    // One task of ours shows that the whole transaction was applied, even if others are gone again.
-    return isAdded ? [] : left.filter((one) => !existing.has(one))
   }
 }
