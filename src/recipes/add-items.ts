@@ -17,22 +17,18 @@ const BATCH_MAX = 100
 
 interface Item {
   readonly create: Op
+  /** The writer of the PlainQueue object on which the call was made. */
+  readonly writer: ExactlyOnceWriter
   /** The client of the session in which the call was made. */
   readonly client: ZnodeClient
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
 
-/**
- * The items of one transaction, by the writer of their PlainQueue object. It has one item of each,
- * because the end of a session leaves the outcome of all its items unknown.
- */
-type Batch = Map<ExactlyOnceWriter, Item>
-
-/** The pending transactions of one queue. `open` is the last one, until it starts. */
+/** The pending transactions of one queue. `open` has the last one's items until it starts. */
 interface Backlog {
   readonly mutex: AsyncMutex
-  open: Batch | null
+  open: Item[] | null
   batches: number
 }
 
@@ -47,23 +43,26 @@ export function addInOrder(
 ): Promise<void> {
   const { client } = context
   return new Promise((resolve, reject) =>
-    nextBatch(context, queue, writer).set(writer, { create, client, resolve, reject }),
+    nextBatch(context, queue, writer).push({ create, writer, client, resolve, reject }),
   )
 }
 
-/** Returns the batch that this writer's next item joins, and schedules it if it is new. */
-function nextBatch(context: RecipeContext, queue: string, writer: ExactlyOnceWriter): Batch {
+/**
+ * Returns the batch that this writer's next item joins, and schedules it if it is new. A batch has
+ * at most one item per writer, because the end of a session leaves all its outcomes unknown.
+ */
+function nextBatch(context: RecipeContext, queue: string, writer: ExactlyOnceWriter): Item[] {
   const queues = scopeOf(context.client).keeper.part(backlogsByQueue)
   const backlog = queues.get(queue) ?? { mutex: new AsyncMutex(context.readsOffline), open: null, batches: 0 }
   queues.set(queue, backlog)
   const { open } = backlog
-  if (open !== null && open.size < BATCH_MAX && !open.has(writer)) return open
-  const batch: Batch = new Map()
+  if (open !== null && open.length < BATCH_MAX && open.every((item) => item.writer !== writer)) return open
+  const batch: Item[] = []
   backlog.open = batch
   backlog.batches++
   const seal = (): Item[] => {
     if (backlog.open === batch) backlog.open = null
-    return [...batch.values()]
+    return batch
   }
   void backlog.mutex
     .run(() => add(context, queue, writer, seal()))
