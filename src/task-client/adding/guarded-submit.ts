@@ -64,8 +64,8 @@ export const noDependency = (id: string): KeeperError =>
   new KeeperError('NoNode', `there is no task ${id} to wait for`, { path: 'after' })
 
 /**
- * An id of 97 to 128 characters can be stored unchanged for a task, but not for a job. Resolves with
- * the stored ids of the dependencies, where such an id names the job if there is no such task.
+ * An id of 97 to 128 characters can be stored unchanged for a task, but not for a job. Resolves
+ * with the stored ids of the dependencies, where such an id names the job if there is no such task.
  */
 export async function findLongJobs(
   { client }: QueueContext,
@@ -144,7 +144,7 @@ export async function submitGuarded(
     if (op === own && code === 'NodeExists' && duplicate) return joinSameId(client, paths, task, duplicate)
     const dependency = record.after[checks.indexOf(op)]
     if (dependency !== undefined && (code === 'NoNode' || code === 'BadVersion')) {
-      // A task may outlast its dependencies, and its call must still find it. An item needs its job.
+      // A repeated call finds a task that has outlasted its dependencies. An item needs its job.
       if (duplicate && entryOf(id, record).kind === 'task') return joinSameId(client, paths, task, duplicate)
       throw noDependency(dependency)
     }
