@@ -49,6 +49,31 @@ test('counts and lists of tasks have the items of a job, but not the job', async
   expect(await stats()).toMatchObject({ done: 0 })
 })
 
+test('events name the items of jobs, but no job, however old it is and however it is deleted', async () => {
+  const old = [await add([1], { id: 'old' }), await add([1], { id: 'expiring', keepFor: 0 })]
+  const stop = new AbortController()
+  const seen: string[] = []
+  const following = (async () => {
+    for await (const event of here.queue.events({ signal: stop.signal }))
+      if ('id' in event) seen.push(`${event.kind} ${event.id.replace(/:.*:/, ':')}`)
+  })()
+  await tabs.pass(100)
+  const jobs = [old[0], await add([1], { id: 'new' }), await add([], { id: 'empty' })] as Job<unknown>[]
+  await tabs.until(here.queue.worker({ read: () => null }))
+  await tabs.until(here.queue.drained())
+  for (const job of jobs) await tabs.until(job.delete())
+  await tabs.until(here.queue.configure({ keep: 0 }))
+  await tabs.pass(30_000, 250)
+  // A plain task may take the id of a deleted job.
+  await tabs.until(here.queue.add('read', 1, { id: 'old', delay: 100 }))
+  await tabs.pass(60_000, 250)
+  stop.abort()
+  await tabs.until(following)
+  expect(await tabs.until(here.queue.jobs())).toEqual([])
+  const ofItems = ['old', 'expiring', 'new'].flatMap((job) => [`done ${job}:0`, `collected ${job}:0`])
+  expect(seen.sort()).toEqual([...ofItems, 'waiting new:0', 'waiting old', 'done old', 'collected old'].sort())
+})
+
 test('jobs and watchJobs list the same jobs, also empty ones and those with ids like items', async () => {
   await tabs.until(here.queue.add('read', 1, { id: 'plain' }))
   await add([], { id: 'empty' })
