@@ -5,10 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { BrowserContext, Page } from '@playwright/test'
 import { SignalServer } from '../src/node/signal/server.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
+import { cpuOfBrowser } from '../test/browser/process-cost.ts'
 import { serveFolder } from '../test/integration/package/static-server.ts'
 import { KEEPER_BUILDS, type KeeperBuild, libraries } from './builds.ts'
 import { HANDLERS, type Kind, measure, offer, type Round } from './map-page.ts'
 import { machine, median } from './report.ts'
+import { chooseFiles, INDEXERS, indexFiles } from './reuse-page.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
 const ITEMS = 100_000
@@ -50,6 +52,13 @@ class Stage implements AsyncDisposable {
       window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'map', ...more })
     }, options)
     return page
+  }
+
+  /** Returns the CPU time that all processes of the first browser have used, in milliseconds. */
+  cpu(): number {
+    const cpu = cpuOfBrowser(join(this.#folder, '0'))
+    if (cpu === null) throw new Error('The CPU time of a browser can only be read on Linux.')
+    return cpu
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -154,9 +163,43 @@ async function devices(site: string, [count = 2000]: readonly number[] = []): Pr
   }
 }
 
+/** Indexes a folder of texts, edits ten of them, and indexes it again with `reuse`. */
+async function reuse(site: string, [count = 3000]: readonly number[] = []): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
+  using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) }
+  const save = (n: number): void => {
+    const words = Array.from({ length: 2000 }, () => Math.floor(36 ** (2 + 2 * Math.random() ** 4)).toString(36))
+    writeFileSync(join(folder, `${n}.txt`), `${words.join(' ')} `.repeat(2).slice(0, 10_000))
+  }
+  for (let n = 0; n < count; n++) save(n)
+  for (const name of ['count', 'terms', 'compress']) {
+    await using stage = new Stage(site)
+    const page = await stage.member()
+    await page.evaluate(offer, {
+      source: `import { serveTasks } from '${site}today/index.js'; serveTasks(${INDEXERS})`,
+    })
+    await page.evaluate(() => document.body.insertAdjacentHTML('beforeend', '<input type="file" webkitdirectory>'))
+    const pass = async (): Promise<number> => {
+      await page.setInputFiles('input', folder)
+      await page.evaluate(chooseFiles)
+      await sleep(1000)
+      const before = stage.cpu()
+      await page.evaluate(indexFiles, name)
+      return stage.cpu() - before
+    }
+    const first = await pass()
+    for (let n = 0; n < 10; n++) save(Math.floor(((n + 0.5) * count) / 10))
+    const second = await pass()
+    console.log(
+      `${name}, ${count} files with ten edits: ${second} ms of CPU time after ${first}; ${(second / first).toFixed(2)} times (target: 0.1)`,
+    )
+  }
+}
+
 /**
- * Measures `queue.map`: trivial `items` in three tabs, small `files` in one, and those on two
- * `devices`. One of these words chooses a part, and numbers after it set the counts of items.
+ * Measures `queue.map`: trivial `items` in three tabs, small `files` in one, those on two `devices`,
+ * and a second pass with `reuse`. One of these words chooses a part, and numbers after it set the
+ * counts of items.
  */
 export async function benchMap(): Promise<void> {
   const [chosen, ...counts] = process.argv.slice(3)
@@ -168,7 +211,7 @@ export async function benchMap(): Promise<void> {
   }
   const server = await serveFolder(folder)
   try {
-    for (const [name, part] of Object.entries({ items, files, devices })) {
+    for (const [name, part] of Object.entries({ items, files, devices, reuse })) {
       if ((chosen ?? name) === name) await part(server.url, counts.length > 0 ? counts.map(Number) : undefined)
     }
     console.log(machine(load, []))

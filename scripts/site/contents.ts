@@ -24,7 +24,7 @@ export const REFERENCE: Readonly<Record<string, readonly string[]>> = {
 export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Start: ['README.md', 'examples/README.md'],
   Guides: [
-    ...guides('tutorial', 'jobs', 'api', 'tasks', 'typescript', 'engines', 'devices', 'node-devices'),
+    ...guides('tutorial', 'jobs', 'api', 'reuse', 'tasks', 'typescript', 'engines', 'devices', 'node-devices'),
     ...guides('data', 'tabs', 'outbox', 'react', 'stores', 'board', 'troubleshooting'),
   ],
   Reference: Object.values(REFERENCE).flat(),

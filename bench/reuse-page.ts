@@ -1,0 +1,35 @@
+// The functions that `npm run bench -- map reuse` evaluates in its page. Each must be self-contained.
+
+/** `count` returns a number, `terms` the frequency of each word, and `compress` a file. */
+export const INDEXERS = `{
+  count: async (file) => (await file.text()).split(' ').length,
+  async terms(file) {
+    const terms = {}
+    for (const word of (await file.text()).split(' ')) terms[word] = (terms[word] ?? 0) + 1
+    return terms
+  },
+  compress: (file) => new Response(file.stream().pipeThrough(new CompressionStream('gzip'))).blob(),
+}`
+
+declare global {
+  interface Window {
+    chosenFiles: readonly File[]
+  }
+}
+
+/** Takes the files from the page's input element, and empties that for the next choice. */
+export function chooseFiles(): void {
+  const input = document.querySelector('input') as HTMLInputElement
+  window.chosenFiles = [...(input.files ?? [])]
+  input.value = ''
+}
+
+/** Runs one pass: from `map`, over the deletion of the earlier job, until all results are read. */
+export async function indexFiles(name: string): Promise<void> {
+  const queue = window.keeper.queue('q')
+  const key = (file: File): string => `${file.webkitRelativePath}|${file.size}|${file.lastModified}`
+  const [reuse] = await queue.jobs()
+  const job = await queue.map(name, window.chosenFiles, { id: crypto.randomUUID(), key, reuse })
+  await reuse?.delete()
+  if ((await job.result()).length !== window.chosenFiles.length) throw new Error('Results are missing.')
+}
