@@ -24,12 +24,17 @@ export function chooseFiles(): void {
   input.value = ''
 }
 
-/** Runs one pass: from `map`, over the deletion of the earlier job, until all results are read. */
+/** Runs one pass: from `map`, over the deletion of the earlier job, until all items are done. */
 export async function indexFiles(name: string): Promise<void> {
   const queue = window.keeper.queue('q')
   const key = (file: File): string => `${file.webkitRelativePath}|${file.size}|${file.lastModified}`
   const [reuse] = await queue.jobs()
   const job = await queue.map(name, window.chosenFiles, { id: crypto.randomUUID(), key, reuse })
   await reuse?.delete()
-  if ((await job.result()).length !== window.chosenFiles.length) throw new Error('Results are missing.')
+  for await (const { failed } of job.events()) if (failed > 0) throw new Error('Items have failed.')
+}
+
+export async function readResults(): Promise<void> {
+  const [job] = await window.keeper.queue('q').jobs()
+  if ((await job?.result())?.length !== window.chosenFiles.length) throw new Error('Results are missing.')
 }

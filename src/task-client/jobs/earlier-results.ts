@@ -7,7 +7,9 @@ import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { doneByOf } from '../../task-model/records/job-records.ts'
 import type { TaskRecord } from '../../task-model/records/task-record.ts'
+import { resultItems, undecoded } from '../../task-model/values/batch-results.ts'
 import type { FilePart } from '../../task-model/values/file-part.ts'
+import { type EncodedItem, encodeItem } from '../../task-model/values/item.ts'
 import { fromValue } from '../../task-model/values/value.ts'
 import { ResultFetcher } from '../reading/result-fetcher.ts'
 import { areEqualStoredValues } from './equal-values.ts'
@@ -52,6 +54,7 @@ export class EarlierResults {
       signal,
       // The callers limit how many fetches run together.
       isNext: () => true,
+      valueToFetch: ({ isBatch, record }) => (isBatch ? undecoded(record.value) : record.value),
       onFetched: (task, read) => task.settle(read),
       onReplaced: (task) => task.settle(null),
       onSkipped: (task) => task.settle(null),
@@ -95,15 +98,21 @@ export class EarlierResults {
   }
 
   /** Resolves with the task's results, or with null if they are unreachable, deleted or damaged. */
-  async read(task: DoneTask): Promise<readonly unknown[] | null> {
-    const fetch = (): Promise<(() => unknown) | null> => new Promise((settle) => this.#fetcher.add({ ...task, settle }))
+  async read(task: DoneTask): Promise<readonly EncodedItem[] | null> {
+    const { value } = task.record
     try {
-      const read = task.hasFiles ? await unlessAborted(fetch(), this.#signal) : () => fromValue(task.record.value)
+      const read = task.hasFiles ? await this.#fetch(task) : () => undefined
       if (read === null) return null
-      return task.isBatch ? (read() as readonly unknown[]) : [read()]
+      if (!task.isBatch) return [encodeItem('result', task.hasFiles ? read() : fromValue(value), false)]
+      const items = await resultItems(value, read())
+      return items.length === task.keys.length ? items : null
     } catch (error) {
       if (hasCode(error, 'MarshallingError')) return null
       throw error
     }
+  }
+
+  #fetch(task: DoneTask): Promise<(() => unknown) | null> {
+    return unlessAborted(new Promise((settle) => this.#fetcher.add({ ...task, settle })), this.#signal)
   }
 }

@@ -13,7 +13,7 @@ import { useOp } from '../../files/records.ts'
 import { type JobKey, liveHead, readHead, rewriteHead } from '../../task-model/job-nodes.ts'
 import { doneByOf, idOfRange, recordOfReused, SINGLES_MIN } from '../../task-model/records/job-records.ts'
 import { resultsInRecord, resultsToOutgoing } from '../../task-model/values/batch-values.ts'
-import { encodeItem } from '../../task-model/values/item.ts'
+import { decodeItem, type EncodedItem } from '../../task-model/values/item.ts'
 import { type OutgoingValue, toOutgoing } from '../../task-model/values/outgoing.ts'
 import { FilesGone } from '../adding/guarded-submit.ts'
 import { BATCH_ITEMS } from './batcher.ts'
@@ -71,7 +71,7 @@ class ReuseWriter {
   readonly #tracker: JobTracker
   readonly #ledger: JobLedger
   /** The results of the earlier tasks that are cut or merged, while pieces of them are unwritten. */
-  readonly #sources = new Map<DoneTask, { pieces: number; results?: Promise<readonly unknown[] | null> }>()
+  readonly #sources = new Map<DoneTask, { pieces: number; results?: Promise<readonly EncodedItem[] | null> }>()
 
   constructor(parts: WriterParts, key: JobKey, plan: JobPlan) {
     this.#parts = parts
@@ -158,14 +158,14 @@ class ReuseWriter {
   }
 
   /** Resolves with null if one of the results cannot be read any more. */
-  async #resultsOf({ pieces }: ReusingTask<DoneTask>): Promise<unknown[] | null> {
-    const results: unknown[] = []
+  async #resultsOf({ pieces }: ReusingTask<DoneTask>): Promise<EncodedItem[] | null> {
+    const results: EncodedItem[] = []
     for (const { task, from, count } of pieces) {
       const source = this.#sources.get(task) ?? { pieces: 0 }
       source.results ??= this.#earlier.read(task)
       const all = await source.results
       if (all === null) return null
-      results.push(...Array.from({ length: count }, (_, at) => all[from + at]))
+      results.push(...all.slice(from, from + count))
     }
     return results
   }
@@ -177,9 +177,8 @@ class ReuseWriter {
     }
   }
 
-  async #serialize(results: readonly unknown[], { hasFiles }: DoneTask): Promise<OutgoingValue> {
-    if (results.length === 1) return toOutgoing('result', results[0], this.#parts.valueLimit)
-    const items = results.map((result) => encodeItem('result', result, false))
+  async #serialize(items: readonly EncodedItem[], { hasFiles }: DoneTask): Promise<OutgoingValue> {
+    if (items.length === 1) return toOutgoing('result', decodeItem(items[0] as EncodedItem), this.#parts.valueLimit)
     return (hasFiles ? null : resultsInRecord(items, RECORD_BYTES)) ?? resultsToOutgoing(items, Promise.resolve(true))
   }
 }

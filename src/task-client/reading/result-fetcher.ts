@@ -11,6 +11,7 @@ import { copyResult } from '../../task-model/result-copies.ts'
 import { holdersOf, unreachableFile } from '../../task-model/values/file-holders.ts'
 import { type FilePart, filesOf } from '../../task-model/values/file-part.ts'
 import { fetchValue, missingFileMessage } from '../../task-model/values/files.ts'
+import type { Value } from '../../task-model/values/value.ts'
 
 /** How many results have their files prefetched ahead of the reader. */
 const FETCHED_AHEAD = 8
@@ -44,6 +45,8 @@ interface FetcherParts<Task> {
    * True for a task that the reader needs before all others, so that it must not wait for a place.
    */
   readonly isNext: (task: Task) => boolean
+  /** Returns another value with the files of the task's result, to fetch in place of that. */
+  readonly valueToFetch?: (task: Task) => Value
   /** `read` returns the result or throws, and frees the task's place. */
   readonly onFetched: (task: Task, read: () => unknown) => void
   /** Called if a task was retried or deleted, so that its files will never arrive. */
@@ -166,7 +169,7 @@ export class ResultFetcher<Task extends DoneTask> {
     }
     giveUpIfStalledSince(clock.now())
     try {
-      const value = await fetchValue(context, task.record.value, {
+      const value = await fetchValue(context, this.#parts.valueToFetch?.(task) ?? task.record.value, {
         signal: AbortSignal.any([signal, stop.signal]),
         onWaiting,
         onProgress: () => {

@@ -80,6 +80,14 @@ const bytesOf = async (content: Member['content']): Promise<Uint8Array<ArrayBuff
 
 /** Resolves with a Pack for inputs, and with the array of the values for results. */
 export async function readPack(file: Member['content']): Promise<Pack | unknown[]> {
+  const { first, items } = await readPackItems(file)
+  return first === null ? items.map(decodeItem) : new Pack(first, items)
+}
+
+/** Resolves with the items of a pack, which are not decoded. */
+export async function readPackItems(
+  file: Member['content'],
+): Promise<{ readonly first: Header['first']; readonly items: readonly EncodedItem[] }> {
   const size = isBlob(file) ? file.size : file.length
   const start = await bytesOf(size > READ_BYTES_MAX ? file.slice(0, READ_BYTES_MAX) : file)
   const read = async (from: number, to: number): Promise<Uint8Array<ArrayBuffer>> =>
@@ -95,5 +103,5 @@ export async function readPack(file: Member['content']): Promise<Pack | unknown[
   }
   const items: EncodedItem[] = []
   for (const [text, members] of header.items) items.push(itemOf(text, await Promise.all(members.map(restore))))
-  return header.first === null ? items.map(decodeItem) : new Pack(header.first, items)
+  return { first: header.first, items }
 }

@@ -9,6 +9,7 @@ import type { Job, MapOptions } from '../../../../src/task-client/jobs/job-types
 import { taskIds } from '../../../../src/task-model/job-nodes.ts'
 import { QueuePaths } from '../../../../src/task-model/queue-paths.ts'
 import type { AnyTasks, TaskContext, TaskType } from '../../../../src/task-model/task-types.ts'
+import { splitJsonArray } from '../../../../src/task-model/values/batch-results.ts'
 import { lazyQueue, QueueCode } from '../../../../src/tasks/lazy-queue.ts'
 import { openQueue } from '../../../../src/tasks/queue-chunk.ts'
 import { TaskQueue } from '../../../../src/tasks/task-queue.ts'
@@ -48,6 +49,7 @@ const asFile: Result = (input) => new File([input.repeat(300)], `${input}.txt`, 
 const RESULTS: Readonly<Record<string, Result>> = {
   JSON: upper,
   'long texts': (input) => input.repeat(2000),
+  'long texts beyond JSON': (input) => [input.repeat(100), 1n],
   files: asFile,
   'typed arrays': (input) => new Float32Array(400).fill(Number(input.slice(1))),
   'mixed values': (input) => {
@@ -188,6 +190,17 @@ test('any sequence of passes has the results of the plain path, and runs only th
     }
   })
   await fc.assert(property, { seed: 1, numRuns: 5 })
+})
+
+test('a list in JSON is split as the parser would split it', () => {
+  const awkward = fc.string({ unit: fc.constantFrom(...'"\\,[]{}a') })
+  const property = fc.property(
+    fc.array(fc.oneof(fc.jsonValue(), awkward, fc.dictionary(awkward, awkward))),
+    (values) => {
+      expect(splitJsonArray(JSON.stringify(values))).toEqual(values.map((value) => JSON.stringify(value)))
+    },
+  )
+  fc.assert(property, { numRuns: 300 })
 })
 
 test('of many files with ten edits, ten run, and no other is read or stored', async () => {
