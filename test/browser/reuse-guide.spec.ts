@@ -15,7 +15,11 @@ test('the program of the guide runs only the edited files, on a second device an
   browsers,
   servers,
 }) => {
-  const options = JSON.stringify({ ensemble: 'guide', signaling: [await servers.signal()], secret: crypto.randomUUID() })
+  const options = JSON.stringify({
+    ensemble: 'guide',
+    signaling: [await servers.signal()],
+    secret: crypto.randomUUID(),
+  })
   const [guide = ''] = blocksOf('test/browser/reuse-guide.spec.ts', 'docs/guides/reuse.md', 1)
   const program = guide
     .replace("{ ensemble: 'guide' })", `${options}); window.keeper = keeper`)

@@ -3,6 +3,7 @@ import { unlessAborted } from '../../client/abort.ts'
 import { refuse } from '../../client/arguments.ts'
 import { warn } from '../../client/known-options.ts'
 import type { JobKey } from '../../task-model/job-nodes.ts'
+import { storedJobId } from '../../task-model/task-ids.ts'
 import { KeyedInput } from '../copy-options.ts'
 import { StoredJob } from './job.ts'
 import type { Inputs } from './job-inputs.ts'
@@ -15,7 +16,7 @@ const LISTED_MAX = 1_000_000
 const WARN_AFTER = 30_000
 
 /** Returns the job whose results the call reuses, or null. Throws BadArguments. */
-export function checkReuse({ paths }: QueueParts, { key, reuse }: MapOptions): JobKey | null {
+export function checkReuse({ paths }: QueueParts, { id, key, reuse }: MapOptions): JobKey | null {
   if (key !== undefined && typeof key !== 'function')
     throw refuse('key', 'must be a function that returns a string for each input')
   if (reuse === undefined || reuse === null) return null
@@ -23,6 +24,9 @@ export function checkReuse({ paths }: QueueParts, { key, reuse }: MapOptions): J
   if (key === undefined) throw refuse('reuse', 'needs the option key, which the earlier job must have had too')
   if (reuse.queueName !== paths.name)
     throw refuse('reuse', `must be a job of this queue, and not of the queue ${reuse.queueName}`)
+  // A caller that then deleted the earlier job, as it may, would delete the new one.
+  if (typeof id === 'string' && storedJobId(id) === reuse.storedId)
+    throw refuse('reuse', `is the job ${id} itself: give the new job another id, or pass null to resume this one`)
   return reuse.key
 }
 

@@ -4,13 +4,13 @@
  * one, and the JobWriter adds the other inputs as it does when it resumes a job.
  */
 import { hasCode } from '../../base/errors.ts'
-import { abortError } from '../../client/abort.ts'
+import { abortError, unlessAborted } from '../../client/abort.ts'
 import type { Op } from '../../client/api.ts'
 import { untilTrue, type Watch } from '../../client/retrying/node-change.ts'
 import { dataOrNull } from '../../client/retrying/nodes.ts'
 import { limitConcurrency, TWO_LARGE_FILES, weightOf } from '../../files/limit-concurrency.ts'
 import { useOp } from '../../files/records.ts'
-import { type JobKey, liveHead, readHead, rewriteHead } from '../../task-model/job-nodes.ts'
+import { type JobKey, liveHead, noJob, readHead, rewriteHead, untilHeadChanges } from '../../task-model/job-nodes.ts'
 import { doneByOf, idOfRange, recordOfReused, SINGLES_MIN } from '../../task-model/records/job-records.ts'
 import { resultsInRecord, resultsToOutgoing } from '../../task-model/values/batch-values.ts'
 import { decodeItem, type EncodedItem } from '../../task-model/values/item.ts'
@@ -86,17 +86,31 @@ class ReuseWriter {
 
   async run(earlier: JobKey): Promise<void> {
     try {
-      await this.#storeAll(await this.#planTasks(earlier))
+      await this.#tracker.read()
+      this.#stopWithJob()
+      await this.#storeAll(await unlessAborted(this.#planTasks(earlier), this.#signal))
     } finally {
       this.#stop.abort()
     }
+  }
+
+  /** Ends all transfers and writes with NoNode once the job is cancelled or deleted. */
+  #stopWithJob(): void {
+    const { context, paths } = this.#parts
+    const { head, headVersion } = this.#tracker
+    const ended = noJob(this.#plan.givenId)
+    if (head.cancelled !== undefined) throw ended
+    untilHeadChanges(context.client, paths.record(this.#key.job), headVersion, this.#signal).then(
+      () => this.#stop.abort(ended),
+      (error: unknown) => this.#stop.abort(error),
+    )
   }
 
   async #planTasks(earlier: JobKey): Promise<ReusingTask<DoneTask>[]> {
     const { context, paths, valueLimit } = this.#parts
     const { givenId, batches } = this.#plan
     const inputs = this.#inputs
-    const tracker = await this.#tracker.read()
+    const tracker = this.#tracker
     const ledger = await this.#ledger.read(context.client, tracker)
     await compareInputs({ givenId, inputs, tracker, ledger, signal: this.#signal })
     ledger.begin()
@@ -153,7 +167,7 @@ class ReuseWriter {
     await this.#ledger.record(spanOf(planned), 'readable', (op) =>
       write(this.#parts, { ...task, also: [...uses, op] }, value, signal),
     )
-    // The task has no input, so `added` must wait for the second copy of its result.
+    // The task has no input, so `added` must wait for the second copies that it still lacks.
     if (lead.hasFiles || value?.files.length) this.#parts.copies.hasFiles = true
   }
 

@@ -192,7 +192,7 @@ test('any sequence of passes has the results of the plain path, and runs only th
   await fc.assert(property, { seed: 1, numRuns: 5 })
 })
 
-test('a list in JSON is split as the parser would split it', () => {
+test('a list in JSON is split as the parser would split it', async () => {
   const awkward = fc.string({ unit: fc.constantFrom(...'"\\,[]{}a') })
   const property = fc.property(
     fc.array(fc.oneof(fc.jsonValue(), awkward, fc.dictionary(awkward, awkward))),
@@ -200,7 +200,7 @@ test('a list in JSON is split as the parser would split it', () => {
       expect(splitJsonArray(JSON.stringify(values))).toEqual(values.map((value) => JSON.stringify(value)))
     },
   )
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('of many files with ten edits, ten run, and no other is read or stored', async () => {
@@ -363,11 +363,26 @@ describe('refusals', () => {
 
   test('a known id with other keys is refused', async () => {
     await work()
-    const reuse = await finish(words(40), { id: 'j' })
+    const reuse = await finish(words(40))
+    await finish(words(40), { id: 'j', reuse })
     const error = await tabs.errorOf(here.queue.map('run', words(40), { id: 'j', key: (word) => `2${word}`, reuse }))
     expect(error).toMatchObject({ code: 'NodeExists', path: 'inputs' })
     expect(await resultOf(await map(words(40), { id: 'j', reuse }))).toEqual(words(40).map(upper))
     expect(ran).toEqual([])
+  })
+
+  test.each([
+    ['the same', words(3)],
+    ['other', words(4)],
+  ])('a job cannot reuse itself for %s inputs, since its deletion would follow', async (_, inputs) => {
+    await work()
+    const reuse = await finish(words(3), { id: 'my notes' })
+    expect(await tabs.errorOf(here.queue.map('run', inputs, { id: 'my notes', key, reuse }))).toMatchObject({
+      code: 'BadArguments',
+      path: 'reuse',
+      message: expect.stringContaining('another id'),
+    })
+    expect(await resultOf(reuse)).toEqual(words(3).map(upper))
   })
 
   test('without space for the reused results the call rejects, and the earlier job is whole', async () => {
@@ -502,6 +517,32 @@ describe('the rest of a job', () => {
     expect(ran.toSorted()).toEqual(['bad', 'bad', 'new'])
   })
 
+  test('events, counts and loops show the reused items as done', async () => {
+    await work()
+    const reuse = await finish(['a', 'b'])
+    const done: string[] = []
+    const stop = new AbortController()
+    const listening = (async () => {
+      for await (const event of here.queue.events({ signal: stop.signal }))
+        if (event.kind === 'done' && event.name === 'run') done.push(event.id)
+    })()
+    await tabs.pass(500)
+    const job = await map(['b', 'c', 'a'], { reuse, id: 'j' })
+    await tabs.until(reuse.delete())
+    const progress = await tabs.until(Array.fromAsync(job.events()))
+    expect(progress.at(-1)).toMatchObject({ total: 3, done: 3, open: 0 })
+    expect(await tabs.until(Array.fromAsync(job.results({ ordered: true }), ({ value }) => value))).toEqual([
+      'B',
+      'C',
+      'A',
+    ])
+    await tabs.pass(5000)
+    stop.abort()
+    await tabs.codeOf(listening)
+    expect(done.toSorted()).toEqual([0, 1, 2].map((index) => expect.stringMatching(`^j:.*:${index}$`)))
+    expect(await tabs.until(here.queue.stats())).toMatchObject({ waiting: 0, blocked: 0, running: 0 })
+  })
+
   test('reused items need no room in a full queue, and an ordered group keeps its order', async () => {
     const worker = await work()
     const reuse = await finish(words(40))
@@ -596,6 +637,45 @@ describe('a page that stops in the middle', () => {
   })
 })
 
+describe('a job that is changed while it takes over the results', () => {
+  const inputs = ['new', ...words(40)]
+  let reuse: Job<unknown>
+  let stall: Gate
+  let mapping: Promise<Job<unknown>>
+
+  beforeEach(async () => {
+    await work(asFile)
+    reuse = await finish(words(40))
+    const slow = await tabs.page()
+    stall = stallLookups(slow)
+    mapping = slow.queue.map('run', inputs, { id: 'j', key, reuse })
+    await tabs.pass(500)
+  })
+
+  test('gets them during a pause, which holds back the other items', async () => {
+    await tabs.until((await find('j')).pause())
+    stall.resolve()
+    const job = await tabs.until(mapping)
+    await discard(reuse)
+    await tabs.pass(2000)
+    expect(await tabs.until(job.progress())).toMatchObject({ done: 40, open: 1, paused: true })
+    await tabs.until(job.resume())
+    expect(await resultOf(job)).toEqual(await shown(inputs.map(asFile)))
+    expect(ran).toEqual(['new'])
+  })
+
+  test.each(['cancel', 'delete'] as const)('stops waiting for their files after %s', async (end) => {
+    await tabs.until((await find('j'))[end]())
+    const job = await tabs.until(mapping)
+    expect(await tabs.errorOf(job.added)).toMatchObject({ name: 'TaskCancelledError' })
+    stall.resolve()
+    await tabs.pass(500)
+    expect((await tabs.until(taskIds(here.tab.client, paths, ''))).filter((id) => id.startsWith('j:'))).toEqual([])
+    expect(await resultOf(reuse)).toEqual(await shown(words(40).map(asFile)))
+    expect(ran).toEqual([])
+  })
+})
+
 describe('a second device', () => {
   let there: Browser
   let phone: FilePage
@@ -634,6 +714,28 @@ describe('a second device', () => {
     const job = await map(words(60).slice(1), { reuse: await find('first', phone) }, phone)
     await tabs.until(job.added)
     expect(await tabs.until(job.progress())).toMatchObject({ done: 59, onlyHere: 0 })
+  })
+
+  test.each(['after map', 'during map'])('that closes %s takes no result with it', async (when) => {
+    await announce(here, tabs.browser)
+    // The phone's link fails together with its session.
+    const isOpen = (): boolean => phone.tab.client.state === 'connected'
+    link([here.tab, tabs.browser], [phone.tab, there], (frame) => (isOpen() ? frame : null))
+    const reuse = await find('first')
+    await resultOf(reuse)
+    const reversed = words(60).reverse()
+    const multi = phone.tab.client.multi.bind(phone.tab.client)
+    vi.spyOn(phone.tab.client, 'multi').mockImplementation(async (ops) => {
+      const results = await multi(ops)
+      if (when === 'during map' && ops.some(({ path }) => path.includes('/j:'))) phone.tab.expire()
+      return results
+    })
+    await tabs.codeOf(phone.queue.map('run', reversed, { id: 'j', key, reuse }).finally(() => phone.tab.expire()))
+    phone.tab.host.close()
+    const job = await map(reversed, { id: 'j', reuse })
+    await discard(reuse)
+    expect(await shown(await tabs.until(job.result({ timeout: 20_000 })))).toEqual(await shown(reversed.map(asFile)))
+    expect(ran).toEqual([])
   })
 
   test.each(['has closed', 'is listed as open but does not answer'])('that %s has its items run again', async (how) => {
