@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { blocksOf } from '../fixtures/documents.ts'
-import { start } from './examples.ts'
+import { start, withoutTypes } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
 import { test } from './servers.ts'
 
@@ -23,7 +23,7 @@ test('the program of the guide runs only the edited files, on a second device an
   const [guide = ''] = blocksOf('test/browser/reuse-guide.spec.ts', 'docs/guides/reuse.md', 1)
   const program = guide
     .replace("{ ensemble: 'guide' })", `${options}); window.keeper = keeper`)
-    .replace('async words(file) {', '$& await onRun(file.name);')
+    .replace('async words(file: File) {', '$& await onRun(file.name);')
     .replace(
       /console\.log\(`indexed.*/,
       'console.log(JSON.stringify(await Promise.all(lists.map(async (list, at) => [files[at].name, await list.text()]))))',
@@ -41,7 +41,7 @@ test('the program of the guide runs only the edited files, on a second device an
   const [laptop, phone] = (await browsers(2)) as [Page, Page]
   for (const page of [laptop, phone]) await page.exposeFunction('onRun', (name: string) => ran.push(name) && gate)
   const load = async (page: Page): Promise<void> => {
-    await start(page, program)
+    await start(page, withoutTypes(program))
     await page.evaluate(() => window.programEnded)
   }
   const choose = (page: Page) => page.setInputFiles('input', join(servers.folder, 'notes'))

@@ -529,18 +529,20 @@ describe('the rest of a job', () => {
     await tabs.pass(500)
     const job = await map(['b', 'c', 'a'], { reuse, id: 'j' })
     await tabs.until(reuse.delete())
-    const progress = await tabs.until(Array.fromAsync(job.events()))
+    const progress: unknown[] = []
+    const values: unknown[] = []
+    const follow = async (): Promise<void> => {
+      for await (const one of job.events()) progress.push(one)
+      for await (const { value } of job.results({ ordered: true })) values.push(value)
+    }
+    await tabs.until(follow())
     expect(progress.at(-1)).toMatchObject({ total: 3, done: 3, open: 0 })
-    expect(await tabs.until(Array.fromAsync(job.results({ ordered: true }), ({ value }) => value))).toEqual([
-      'B',
-      'C',
-      'A',
-    ])
+    expect(values).toEqual(['B', 'C', 'A'])
     await tabs.pass(5000)
     stop.abort()
     await tabs.codeOf(listening)
     expect(done.toSorted()).toEqual([0, 1, 2].map((index) => expect.stringMatching(`^j:.*:${index}$`)))
-    expect(await tabs.until(here.queue.stats())).toMatchObject({ waiting: 0, blocked: 0, running: 0 })
+    expect(await tabs.until(here.queue.stats())).toMatchObject({ waiting: 0, blocked: 0, running: 0, done: 3 })
   })
 
   test('reused items need no room in a full queue, and an ordered group keeps its order', async () => {
