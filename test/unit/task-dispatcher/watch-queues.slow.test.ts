@@ -37,10 +37,13 @@ async function follow(context: DispatcherContext): Promise<DispatcherState> {
   return state
 }
 
-/** Without the time at which a task that has ended could have begun, which nothing uses. */
+/**
+ * Without the time at which a task that has ended could have begun, which nothing uses. The size of
+ * its files, which is 0 here, is read on demand if its completion was not decoded.
+ */
 const known = (state: DispatcherState, id: string) => {
   const facts = state.factsOf(id)
-  return facts?.state === 'done' ? { ...facts, due: 0 } : facts
+  return facts?.state === 'done' ? { ...facts, due: 0, fileBytes: facts.fileBytes ?? 0 } : facts
 }
 
 interface Task {
