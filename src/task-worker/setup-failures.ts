@@ -1,4 +1,5 @@
-// Measures for how long each `context.setup` has been failing at one worker.
+// Measures for how long each `context.setup` has been failing at one worker. The worker loads a failed
+// setup again after each backoff. Its *edition* is the number of backoffs that have ended.
 import type { Zxid } from '../base/zxid.ts'
 
 /** A setup that still fails after this many milliseconds is *lasting*. */
@@ -20,7 +21,7 @@ export interface SetupRun {
   /** When the run got its lease, and when its task was added or, after a retry, last written. */
   readonly leaseZxid: Zxid
   readonly queuedZxid: Zxid
-  /** The worker's edition when the run began. A failed setup is loaded again in each edition. */
+  /** The worker's edition when the run began. */
   readonly edition: number
 }
 
@@ -29,7 +30,7 @@ export interface SetupVerdict {
   readonly age: number
   readonly isLasting: boolean
   /** True if the load has failed recently, and began while this run's task was already waiting. */
-  readonly isCurrent: boolean
+  readonly isFreshLoad: boolean
 }
 
 interface Failing {
@@ -61,15 +62,15 @@ export class SetupFailures {
     }
     failing.runs++
     const { since, run: first, failedAt } = failing
-    const isCurrent = first === run || (run.queuedZxid < first.leaseZxid && now - failedAt < SETUP_PATIENCE)
-    return { age: now - since, isLasting: first.beganAt - since >= SETUP_PATIENCE, isCurrent }
+    const isFreshLoad = first === run || (run.queuedZxid < first.leaseZxid && now - failedAt < SETUP_PATIENCE)
+    return { age: now - since, isLasting: first.beganAt - since >= SETUP_PATIENCE, isFreshLoad }
   }
 
   /** True if a setup of this scope fails for every task, and is not lasting yet. */
   isInOutage({ scope, edition }: SetupRun): boolean {
     for (const { run, runs, since } of this.#all.values()) {
-      const isCurrent = run.scope === scope && run.edition === edition
-      if (isCurrent && runs >= OUTAGE_RUNS && run.beganAt - since < SETUP_PATIENCE) return true
+      if (run.scope !== scope || run.edition !== edition) continue
+      if (runs >= OUTAGE_RUNS && run.beganAt - since < SETUP_PATIENCE) return true
     }
     return false
   }

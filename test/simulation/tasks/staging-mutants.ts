@@ -30,7 +30,7 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
   staging(
     'shared-in-the-slot',
     "a job's shared file is fetched in a slot",
-    'task-worker/task-run',
+    'task-worker/run-slot',
     'if (job !== null) await',
     'if (job !== null && false) await',
   ),
@@ -44,16 +44,16 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
   staging(
     'fetched-in-vain',
     'a task whose files were fetched waits only a second for a slot',
-    'task-worker/task-run',
-    'this.#queued.times.fetch === undefined ||',
+    'task-worker/run-slot',
+    'lease.queued.times.fetch === undefined ||',
     'true ||',
   ),
   staging(
     'paused-keeps-fetching',
     'a paused worker keeps the tasks whose files it fetches',
     'task-worker/session-worker',
-    "if (run.isWaiting) run.end('Closing')",
-    'void run',
+    '(run) => run.life.isWaiting',
+    '() => false',
   ),
   staging(
     'staged-behind-speculation',
@@ -79,15 +79,15 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
   staging(
     'ask-unheard',
     'a worker does not return a task that it is asked for',
-    'task-worker/task-run',
-    "else if (this.#startZxid === null) this.end('Closing')",
+    'task-worker/run-lease',
+    "else if (this.marker === null) this.#life.stop('Closing')",
     '',
   ),
   staging(
     'guest-starts-twice',
     'a task that a guest has received is returned',
-    'task-worker/task-run',
-    'if (this.#queued.isHandedOver)',
+    'task-worker/run-lease',
+    'if (this.queued.isHandedOver)',
     'if (false)',
   ),
   staging(
