@@ -84,8 +84,8 @@ export type FromPool =
     }
   /** Further results of a batch. The next item begins now. */
   | { readonly kind: 'items'; readonly results: readonly ItemOutput[] }
-  /** The item at this position in the batch still runs, long after the batch's time budget. */
-  | { readonly kind: 'slowItem'; readonly at: number }
+  /** The position of the running item in an untimed batch. Undefined if later items start unreported. */
+  | { readonly kind: 'running'; readonly at: number | undefined }
   /** A wait in `context.setup` begins or ends. `limit` is in milliseconds. */
   | { readonly kind: 'setupBegins'; readonly wait: number; readonly limit: number; readonly key?: string }
   | { readonly kind: 'setupEnds'; readonly wait: number }

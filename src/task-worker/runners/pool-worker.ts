@@ -277,8 +277,8 @@ export class PoolWorker {
         } else if (message.kind === 'items') {
           takeResults(message.results, true)
           void sink?.next()
-        } else if (message.kind === 'slowItem') {
-          sink?.slow?.(message.at)
+        } else if (message.kind === 'running') {
+          sink?.running?.(message.at)
         } else if (message.kind === 'setupBegins') {
           const { wait, limit, key = '' } = message
           setupWaits.set(wait, { key, end: call.beginSetup(limit, key) })
@@ -291,6 +291,7 @@ export class PoolWorker {
         else if (message.kind === 'after') this.#answer(message.call, context.after)
         else this.#report(message, context)
       }
+      sink?.running?.(0)
       this.#post({
         kind: 'run',
         version: VERSION,

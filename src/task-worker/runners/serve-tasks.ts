@@ -28,6 +28,7 @@ import {
   type ToPool,
 } from './pool-message.ts'
 import { ReportLimiter } from './report-limiter.ts'
+import { RunningItem } from './running-item.ts'
 import { Setups } from './setups.ts'
 
 /** Binary values smaller than this are embedded in the encoded text. */
@@ -40,8 +41,6 @@ const PROGRESS_TEXT_MAX: number = 32 * 1024
  * waiting for the operation that failed.
  */
 const STUCK_AFTER = 5000
-/** The page learns which item of a batch is running after this many milliseconds. */
-const SLOW_ITEM_AFTER = 2000
 
 const NOT_SERVED =
   'serveTasks has no effect in this process, which is fine in a test. To serve tasks, run its module with `tabkeeper work` or processes(url)'
@@ -145,13 +144,16 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
       return () => post({ kind: 'setupEnds', wait })
     }
     const call = { name, job: job?.key, beginSetup, failedSetups: request.failedSetups }
+    // The page knows the running item if the items are timed, because it then has all results.
+    const isUntold = job?.items !== undefined && !job.items.isTimed && !job.items.isAtGuest
+    const running = isUntold ? new RunningItem(clock, (at) => post({ kind: 'running', at })) : undefined
     // The results of a batch that the page does not have yet.
     const results: ItemOutput[] = []
     const sink: ItemSink = {
       next: () => {
-        if (!job?.items?.isTimed) return undefined
+        // The message must leave first, because the next item may block this thread.
+        if (!job?.items?.isTimed) return running?.next() ? scope.flushMessages?.() : undefined
         post({ kind: 'items', results: results.splice(0) })
-        // The results must leave first, because the next item may block this thread.
         return scope.flushMessages?.()
       },
       add: (result) => {
@@ -160,13 +162,9 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
         return !hasUncaughtError
       },
     }
-    // The page knows the running item if the items are timed, because it then has all results.
-    const isUntold = job?.items !== undefined && !job.items.isTimed
-    const tellSlowItem = (): void => post({ kind: 'slowItem', at: results.length })
-    const cancelSlowItem = isUntold ? clock.after(SLOW_ITEM_AFTER, tellSlowItem) : undefined
     const finish = (message: FromPool): void => {
       if (isOver) return
-      cancelSlowItem?.()
+      running?.end()
       reports.close()
       scope.postMessage(message)
       isOver = true

@@ -82,6 +82,20 @@ describe.each(['page', 'Web Worker'])('handlers in the %s', (place) => {
   })
 })
 
+test('an item that crashes its Web Worker is reported once, although its batch runs again', async () => {
+  const onError = vi.fn()
+  const module = (): Worker =>
+    webWorker(here.tab.clock, (uncaught) => ({
+      work: (n) => (n === 17 ? new Promise(() => uncaught('out of memory')) : n),
+    }))
+  await tabs.until(here.queue.worker(module, { onError }))
+  const job = await tabs.until(here.queue.map('work', numbers(40)))
+  await tabs.until(job.result().catch(() => undefined))
+  await tabs.pass(1000)
+  expect(await tabs.until(job.progress())).toMatchObject({ done: 39, failed: 1 })
+  expect(onError.mock.calls).toMatchObject([[{ message: expect.stringContaining('out of memory') }, { index: 17 }]])
+})
+
 test.each(['throws', 'rejects', 'hangs'])('an onError that %s does not affect the task', async (how) => {
   const warn = captureWarnings()
   const thrown = new Error('no')

@@ -1,11 +1,12 @@
 // What the report of a job says about an item that hangs or has failed, and how watching ends.
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { Clock } from '../../../../src/client/clock.ts'
 import { sleep } from '../../../../src/recipes/deadline.ts'
 import type { Job } from '../../../../src/task-client/jobs/job-types.ts'
 import type { TaskContext } from '../../../../src/task-model/task-types.ts'
 import { lazyQueue, QueueCode } from '../../../../src/tasks/lazy-queue.ts'
 import { Browser } from '../../files/stage.ts'
-import { ExecutorTabs, numbers } from '../../tasks/executor-tabs.ts'
+import { ExecutorTabs, numbers, webWorker } from '../../tasks/executor-tabs.ts'
 import type { FilePage } from '../../tasks/file-queue-tabs.ts'
 
 let tabs: ExecutorTabs
@@ -41,8 +42,63 @@ test.each([
 ] as const)('a report names the item that hangs in a %s, and its file, with %j', async (place, options) => {
   await tabs.work(place, hangingAt(57), { slots: 2 })
   const job = await tabs.until(here.queue.map('parse', documents(80), options))
-  await tabs.pass(15_000)
-  expect(await reasonOf(job)).toMatch(/^item 57 \(doc-57\.txt\) has run for 1\d s: attempt 0 runs at \w+$/)
+  await tabs.pass(4000)
+  expect(await reasonOf(job)).toMatch(/^item 57 \(doc-57\.txt\) has run for \d s: attempt 0 runs at \w+$/)
+})
+
+/** Starts a Web Worker that sends no message once the item `stuck` has begun, like a blocked one. */
+async function blockingAt(stuck: number, msOf: (index: number) => number): Promise<void> {
+  const { clock } = here.tab
+  let isBlocked = false
+  let worked = 0
+  const own: Clock = { now: () => worked, after: (ms, then) => clock.after(ms, () => isBlocked || then()) }
+  const parse = (_: unknown, { index = 0 }: TaskContext): unknown => {
+    worked += msOf(index)
+    isBlocked ||= index === stuck
+    return isBlocked ? new Promise(() => undefined) : index
+  }
+  await tabs.until(here.queue.worker(() => webWorker(own, () => ({ parse })), { slots: 1 }))
+}
+
+test('a report names the item that blocks its Web Worker', async () => {
+  await blockingAt(57, () => 6)
+  const job = await tabs.until(here.queue.map('parse', documents(80)))
+  await tabs.pass(4000)
+  expect(await reasonOf(job)).toMatch(/^item 57 \(doc-57\.txt\) has run/)
+})
+
+test('a report blames no other item if a Web Worker is blocked after very short ones', async () => {
+  await blockingAt(57, (index) => (index % 20 === 0 ? 6 : 0))
+  const job = await tabs.until(here.queue.map('parse', numbers(80)))
+  await tabs.pass(4000)
+  expect(await reasonOf(job)).toMatch(/^one of the items \d+ to \d+ has run/)
+})
+
+test("a report names the right item although a guest's earlier results come late", async () => {
+  const check = ({ input }: { readonly input: unknown }) =>
+    input !== 56 || sleep(here.tab.clock, 12_000).then(() => true)
+  await tabs.work('guest', hangingAt(57), { check })
+  const job = await tabs.until(here.queue.map('parse', numbers(80), { timeout: 1e6 }))
+  await tabs.pass(16_000)
+  expect(await reasonOf(job)).toMatch(/^item 57 has run/)
+})
+
+test('a report names the item that keeps a paused job from resting', async () => {
+  await tabs.work('page', hangingAt(57))
+  const job = await tabs.until(here.queue.map('parse', documents(80)))
+  await tabs.pass(4000)
+  await tabs.until(job.pause())
+  expect(await reasonOf(job)).toMatch(/^paused, and its running items are finishing: item 57 \(doc-57\.txt\) has run/)
+})
+
+test('the name of a slow item does not outlast its run', async () => {
+  await tabs.work('page', hangingAt(57))
+  const job = await tabs.until(here.queue.map('parse', numbers(80)))
+  await tabs.pass(4000)
+  await tabs.until(Promise.all(tabs.workers.map((worker) => worker.close({ timeout: 0 }))))
+  await tabs.work('guest', hangingAt(58))
+  await tabs.pass(4000)
+  expect(await reasonOf(job)).toMatch(/^one of the items/)
 })
 
 test('a report names the file of an item that was split off its batch', async () => {
@@ -55,7 +111,7 @@ test('a report names the file of an item that was split off its batch', async ()
 test('a report gives the range of a batch until its worker has named the item, and the device', async () => {
   await tabs.work('page', hangingAt(137), { slots: 2, browser: new Browser(tabs, 'b2') })
   const job = await tabs.until(here.queue.map('parse', numbers(200)))
-  await tabs.pass(3000)
+  await tabs.pass(1000)
   const [, first, last] =
     /^one of the items (\d+) to (\d+) has run for \d s on device b2:/.exec(await reasonOf(job)) ?? []
   expect(Number(first) <= 137 && Number(last) >= 137).toBe(true)
