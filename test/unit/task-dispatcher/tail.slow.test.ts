@@ -44,14 +44,15 @@ describe('a worker that is much slower than another one', () => {
 describe('a task that is late', () => {
   /** The first worker has a task of 50 ms, and takes 2 s for it. The second one is idle. */
   async function lateTask(first = true, second = true, options: AddOptions = {}) {
-    const owner = await tabs.join({ speculative: first })
-    const helper = await tabs.join({ speculative: second })
+    const errors: string[] = []
+    const owner = await tabs.join({ speculative: first, onError: () => errors.push('owner') })
+    const helper = await tabs.join({ speculative: second, onError: () => errors.push('helper') })
     owner.slowness = 40
     helper.worker.pause()
     await tabs.pass(50)
     const task = await tabs.add(50, options)
     helper.worker.resume()
-    return { owner, helper, task }
+    return { owner, helper, task, errors }
   }
 
   test('is completed by an idle worker, and its first run is aborted', async () => {
@@ -90,6 +91,14 @@ describe('a task that is late', () => {
     helper.fails = true
     expect(await tabs.until(task.result())).toBe(owner.worker.id)
     expect([tabs.starts.length, (await tabs.until(task.report())).fails]).toEqual([4, 0])
+  })
+
+  test('reports only the failure of its first run to onError', async () => {
+    const { owner, helper, task, errors } = await lateTask()
+    owner.fails = true
+    helper.fails = true
+    await expect(tabs.until(task.result())).rejects.toMatchObject({ failure: { message: 'this page fails' } })
+    expect([tabs.starts.length, errors]).toEqual([4, ['owner']])
   })
 
   test.each(['done', 'cancelled'])('aborts its speculative run when it is %s', async (end) => {

@@ -96,6 +96,30 @@ test('an item that crashes its Web Worker is reported once, although its batch r
   expect(onError.mock.calls).toMatchObject([[{ message: expect.stringContaining('out of memory') }, { index: 17 }]])
 })
 
+test('each attempt that crashes its Web Worker is reported once', async () => {
+  const attempts: number[] = []
+  const module = (): Worker =>
+    webWorker(here.tab.clock, (uncaught) => ({ work: () => new Promise(() => uncaught('out of memory')) }))
+  await tabs.until(here.queue.worker(module, { onError: (_, { attempt }) => attempts.push(attempt) }))
+  const task = await tabs.until(here.queue.add('work', 1, { retry: 1 }))
+  await tabs.until(task.result().catch(() => undefined))
+  expect(await tabs.until(task.report())).toMatchObject({ state: 'failed', fails: 2 })
+  expect(attempts).toEqual([0, 1])
+})
+
+test.each(['guest', 'Web Worker of a guest'] as const)('only a member reports what has failed at a %s', async (place) => {
+  const onError = vi.fn()
+  const work = vi.fn(() => Promise.reject(new Error('no')))
+  await tabs.work(place, () => ({ work }))
+  const task = await tabs.until(here.queue.add('work', 1))
+  await tabs.pass(1000)
+  expect(work).toHaveBeenCalledTimes(1)
+  await tabs.until(here.queue.worker({ work }, { onError }))
+  await tabs.until(task.result().catch(() => undefined))
+  expect(work).toHaveBeenCalledTimes(2)
+  expect(onError).toHaveBeenCalledTimes(1)
+})
+
 test.each(['throws', 'rejects', 'hangs'])('an onError that %s does not affect the task', async (how) => {
   const warn = captureWarnings()
   const thrown = new Error('no')

@@ -33,3 +33,16 @@ test('each task and each item has one id at all guests, with and without batches
   expect(distinct.size).toBe(122)
   expect([...distinct].join()).not.toContain('private')
 })
+
+test('no frame to a guest has meta, or an id such as the name of a file', async () => {
+  const { queue } = await tabs.page()
+  const frames: string[] = []
+  const onFrame = (frame: Uint8Array): number => frames.push(new TextDecoder().decode(frame))
+  await tabs.work('guest', () => ({ work: (input) => input }), { onFrame })
+  const meta = 'private meta'
+  await tabs.until(queue.add('work', 'public task', { id: 'private.txt', meta }).then((task) => task.result()))
+  const inputs = numbers(20).map((n) => `public ${n}`)
+  await tabs.until(queue.map('work', inputs, { id: 'private-job', meta }).then((job) => job.result()))
+  expect(frames.join()).toMatch(/public task.*public 19/s)
+  expect(frames.join()).not.toContain('private')
+})
