@@ -2,15 +2,22 @@ import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import type { WorkerPace } from '../task-model/records/worker-record.ts'
 import type { Schemas } from '../task-model/schemas.ts'
-import type { AttemptPlan } from './completion.ts'
+import type { WorkerOptions } from '../task-model/task-types.ts'
+import type { ValueLimit } from '../task-model/values/outgoing.ts'
+import type { BlamePlan } from './blame.ts'
 import type { GroupCommit } from './group-commit.ts'
+import type { PaceSample } from './pace-meter.ts'
 import type { RunLease } from './run-lease.ts'
 import type { RunLife } from './run-life.ts'
 import type { RunRight } from './run-right.ts'
 import type { Slots } from './slots.ts'
 
 /** What all runs of a worker share. */
-export interface RunPlan extends AttemptPlan {
+export interface RunPlan extends BlamePlan {
+  readonly valueLimit: ValueLimit
+  /** Called after a successful run. */
+  readonly onResult: (times: PaceSample) => void
+  readonly onError?: WorkerOptions['onError'] | undefined
   readonly slots: Slots
   /**
    * The worker's time-limited permission to start prefetched and speculative runs. Pausing the

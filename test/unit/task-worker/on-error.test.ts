@@ -107,18 +107,21 @@ test('each attempt that crashes its Web Worker is reported once', async () => {
   expect(attempts).toEqual([0, 1])
 })
 
-test.each(['guest', 'Web Worker of a guest'] as const)('only a member reports what has failed at a %s', async (place) => {
-  const onError = vi.fn()
-  const work = vi.fn(() => Promise.reject(new Error('no')))
-  await tabs.work(place, () => ({ work }))
-  const task = await tabs.until(here.queue.add('work', 1))
-  await tabs.pass(1000)
-  expect(work).toHaveBeenCalledTimes(1)
-  await tabs.until(here.queue.worker({ work }, { onError }))
-  await tabs.until(task.result().catch(() => undefined))
-  expect(work).toHaveBeenCalledTimes(2)
-  expect(onError).toHaveBeenCalledTimes(1)
-})
+test.each(['guest', 'Web Worker of a guest'] as const)(
+  'only a member reports what has failed at a %s',
+  async (place) => {
+    const onError = vi.fn()
+    const work = vi.fn(() => Promise.reject(new Error('no')))
+    await tabs.work(place, () => ({ work }))
+    const task = await tabs.until(here.queue.add('work', 1))
+    await tabs.pass(1000)
+    expect(work).toHaveBeenCalledTimes(1)
+    await tabs.until(here.queue.worker({ work }, { onError }))
+    await tabs.until(task.result().catch(() => undefined))
+    expect(work).toHaveBeenCalledTimes(2)
+    expect(onError).toHaveBeenCalledTimes(1)
+  },
+)
 
 test.each(['throws', 'rejects', 'hangs'])('an onError that %s does not affect the task', async (how) => {
   const warn = captureWarnings()
