@@ -1,4 +1,5 @@
 // Waits until a task has ended, by watching its *record*: the znode that has its state and result.
+// It does not subscribe to the queue's view, which would send the page the changes of all tasks.
 
 import type { KeeperError } from '../../base/errors.ts'
 import type { ClientState, WatchEvent, ZnodeClient } from '../../client/api.ts'
@@ -23,49 +24,39 @@ import { reportOf } from './task-report.ts'
  */
 type Purpose = 'result' | 'end' | 'background'
 
-type StateListener = (state: ClientState) => void
-
-/** The state listeners of a session's waits. One `onState` subscription serves them all. */
-const stateListeners = (): { listeners: Set<StateListener> | null } => ({ listeners: null })
-
-function waitsOf(client: ZnodeClient): Set<StateListener> {
-  const waits = scopeOf(client).part(stateListeners)
-  if (waits.listeners !== null) return waits.listeners
-  const listeners = new Set<StateListener>()
-  waits.listeners = listeners
-  client.onState(({ state }) => {
-    for (const listener of [...listeners]) listener(state)
-  })
-  return listeners
+interface Wait {
+  readonly onEvent: (event: WatchEvent) => void
+  readonly onState: (state: ClientState) => void
 }
 
 /**
- * Routes one client's watch events to the waits, by the path of the task's record. All watches use
- * the same callback. So a watch that an earlier wait has left behind serves the next wait, and no
- * watch is set twice.
+ * A session's waits, by the path of the task's record. They share one state listener and one watch
+ * callback. So a watch that an earlier wait has left behind serves the next, and none is set twice.
  */
-class RecordWatches {
-  readonly #waits = new Map<string, Set<(event: WatchEvent) => void>>()
+class Waits {
+  readonly #byPath = new Map<string, Set<Wait>>()
+  #isListening = false
 
   readonly onEvent = (event: WatchEvent): void => {
-    for (const changed of [...(this.#waits.get(event.path) ?? [])]) changed(event)
+    for (const wait of [...(this.#byPath.get(event.path) ?? [])]) wait.onEvent(event)
   }
 
-  add(path: string, changed: (event: WatchEvent) => void): void {
-    const waits = this.#waits.get(path)
-    if (waits === undefined) this.#waits.set(path, new Set([changed]))
-    else waits.add(changed)
+  add(client: ZnodeClient, path: string, wait: Wait): void {
+    this.#byPath.set(path, (this.#byPath.get(path) ?? new Set<Wait>()).add(wait))
+    if (this.#isListening) return
+    this.#isListening = true
+    client.onState(({ state }) => {
+      for (const one of [...this.#byPath.values()].flatMap((waits) => [...waits])) one.onState(state)
+    })
   }
 
-  remove(path: string, changed: (event: WatchEvent) => void): void {
-    const waits = this.#waits.get(path)
-    if (waits?.delete(changed) && waits.size === 0) this.#waits.delete(path)
+  remove(path: string, wait: Wait): void {
+    const waits = this.#byPath.get(path)
+    if (waits?.delete(wait) && waits.size === 0) this.#byPath.delete(path)
   }
 }
 
-const recordWatches = (): RecordWatches => new RecordWatches()
-
-const watchesOf = (client: ZnodeClient): RecordWatches => scopeOf(client).part(recordWatches)
+const newWaits = (): Waits => new Waits()
 
 /**
  * Resolves with the record of a task once the task has ended. If the session is lost meanwhile, for
@@ -155,8 +146,7 @@ function waitInSession(
   purpose: Purpose,
 ): () => void {
   const { client } = context
-  const records = watchesOf(client)
-  const listeners = waitsOf(client)
+  const waits = scopeOf(client).part(newWaits)
   let isOver = false
   const mark = purpose === 'background' ? null : markAwaited(client, path)
   let warning: Disposable | undefined
@@ -170,8 +160,7 @@ function waitInSession(
     mark?.[Symbol.dispose]()
     warning?.[Symbol.dispose]()
     stopWatch?.[Symbol.dispose]()
-    records.remove(path, onEvent)
-    listeners.delete(onState)
+    waits.remove(path, wait)
   }
   const fail = (error: unknown): void => {
     if (!isOver) failed(error, client.state === 'lost' && sessionIsOver(error))
@@ -205,13 +194,13 @@ function waitInSession(
     }
     isReading = true
     mustReadAgain = false
-    const watch = withWatch ? { watch: records.onEvent } : {}
+    const watch = withWatch ? { watch: waits.onEvent } : {}
     untilAnswered(client, () => dataOrNull(client, path, watch))
       .then((node) => take(node, withWatch))
       .catch(fail)
   }
-  records.add(path, onEvent)
-  listeners.add(onState)
+  const wait: Wait = { onEvent, onState }
+  waits.add(client, path, wait)
   read({ withWatch: true })
   return leave
 }
