@@ -1,5 +1,5 @@
-// Node reports the size of a file from `fs.openAsBlob` modulo 2^32 (nodejs/node#52585). Code that
-// trusts `size` would silently cut a file of 4 GiB or more.
+// Early releases of Node 26 report the size of a file from `fs.openAsBlob` modulo 2^32
+// (nodejs/node#52585). Code that trusts `size` would silently cut a file of 4 GiB or more.
 import { randomUUID } from 'node:crypto'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'

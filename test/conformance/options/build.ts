@@ -69,6 +69,7 @@ export async function buildSources(): Promise<Build> {
     setTimeout: (act: () => void, ms?: number) => time.globals.setTimeout(act, ms),
     clearTimeout: (stop?: () => void) => stop?.(),
     performance: { now: () => time.now() },
+    navigator: NAVIGATOR,
     Date: new Proxy(Date, { get: (target, key) => (key === 'now' ? wallTime : Reflect.get(target, key)) }),
     globalThis: new Proxy(globalThis, {
       get: (target, key) => (key === 'navigator' ? NAVIGATOR : Reflect.get(target, key)),

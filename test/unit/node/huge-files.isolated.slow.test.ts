@@ -1,4 +1,4 @@
-// Node reports the size of a file modulo 2^32. All files here are sparse.
+// Node 26.1 reports the size of a file modulo 2^32, and 26.15 its true size. All files here are sparse.
 import { openAsBlob, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
@@ -44,8 +44,12 @@ test('a guest does not send such a result', async () => {
   const onNotice = vi.fn()
   const options = { host: await nodeHost({ webRtc: false }), onNotice }
   closedLater(await workFor(links.guest, { link: (path) => openAsBlob(String(path)) }, options))
-  const task = await queue.add('link', sparse(2 ** 32 + 100))
-  const notice = expect.objectContaining({ message: TOO_LARGE.message })
+  const path = sparse(2 ** 32 + 100)
+  const task = await queue.add('link', path)
+  // With a true size, the guest's own limit refuses the result.
+  const isSizeTrue = (await openAsBlob(path)).size > 2 ** 32
+  const message = isSizeTrue ? expect.stringMatching(/of 4294967\d{3} bytes.*resultBytesMax/) : TOO_LARGE.message
+  const notice = expect.objectContaining({ message })
   await vi.waitFor(() => expect(onNotice).toHaveBeenCalledWith(notice), PATIENCE)
   expect((await task.report()).state).not.toBe('done')
 })
