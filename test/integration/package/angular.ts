@@ -70,13 +70,13 @@ bootstrapApplication(App, { providers: [provideZonelessChangeDetection()] })
 
 export const angular: Setup = {
   name: 'Angular',
-  // Later releases need Node 22.
   packages: [
     ...['build', 'cli', 'common', 'compiler', 'compiler-cli', 'core', 'platform-browser'].map(
-      (name) => `@angular/${name}@20`,
+      (name) => `@angular/${name}@22`,
     ),
     'rxjs@7',
-    'typescript@5.9',
+    // Angular 22 accepts no later compiler.
+    'typescript@6.0',
   ],
   async serve(app) {
     write(app.folder, FILES())

@@ -18,7 +18,7 @@ export interface Manager {
 export const MANAGERS: Readonly<Record<string, Manager>> = {
   npm: { tools: [], add: 'npm install', exec: 'npx' },
   'pnpm 12': { tools: ['pnpm@12'], add: 'pnpm add', exec: 'pnpm exec' },
-  'pnpm 11': { tools: ['pnpm@11', 'node@22'], add: 'pnpm add', exec: 'pnpm exec' },
+  'pnpm 11': { tools: ['pnpm@11'], add: 'pnpm add', exec: 'pnpm exec' },
   // Without node_modules, as is its default.
   'Yarn 4': { tools: ['@yarnpkg/cli-dist@4'], add: 'yarn add', exec: 'yarn', node: 'yarn node' },
   'Yarn 1': { tools: ['yarn@1'], add: 'yarn add', exec: 'yarn --silent' },
@@ -60,8 +60,7 @@ export async function installWith(
   const own = `${folder}-manager`
   mkdirSync(own)
   writeFileSync(join(own, 'package.json'), '{ "private": true }')
-  // pnpm 11 needs Node 22, and brings it here.
-  if (tools.length > 0) await npmInstall(['--engine-strict=false', ...tools], own)
+  if (tools.length > 0) await npmInstall(tools, own)
   const env = {
     PATH: [join(own, 'node_modules/.bin'), process.env['PATH']].join(delimiter),
     ...Object.fromEntries(['DATA', 'CACHE', 'STATE'].map((kind) => [`XDG_${kind}_HOME`, join(own, kind)])),

@@ -156,8 +156,7 @@ export const SETUPS: readonly Setup[] = [
   ...managed,
   {
     name: 'webpack',
-    // Later releases of its command want Node 22.
-    packages: ['webpack@5', 'webpack-cli@6'],
+    packages: ['webpack@5', 'webpack-cli@8'],
     async serve(app) {
       await app.bin(
         'webpack',
@@ -214,7 +213,7 @@ export const SETUPS: readonly Setup[] = [
   },
   {
     name: 'Rollup',
-    packages: ['rollup@4', '@rollup/plugin-node-resolve'],
+    packages: ['rollup@5', '@rollup/plugin-node-resolve'],
     async serve(app) {
       await app.bin('rollup', 'main.js', '--dir', 'out', '--format', 'es', '--plugin', 'node-resolve', '--silent')
       return built(app)

@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 import { variableOf } from '../../../src/server/limits.ts'
 import type { ServerHost } from './hosts.ts'
 import { freePort, Program } from './process.ts'
 
-/** Later versions need Node 22. It is no dependency, because workerd has some 100 MB. */
-const MINIFLARE = 'miniflare@4.20260426.0'
+/** It is no dependency, because workerd has some 100 MB. */
+const MINIFLARE = 'miniflare@5.20261225.1'
 const pathOf = (name: string): string => resolve(import.meta.dirname, '../../..', name)
 
 function installMiniflare(): string {
@@ -23,8 +23,8 @@ function installMiniflare(): string {
 /** A Worker with the configuration of the example, in the real workerd. */
 export class WorkerdHost implements ServerHost {
   readonly #folder = mkdtempSync(join(tmpdir(), 'tabkeeper-workerd-'))
-  /** Where the Durable Objects store their data. */
-  readonly objects: string = join(this.#folder, 'objects')
+  /** Where the Durable Objects store their data. Miniflare chooses the last name. */
+  readonly objects: string = join(this.#folder, 'resources/do')
   readonly #entry: string
   /** The module that the Worker imports as `tabkeeper/cloudflare`. */
   readonly #library: string
@@ -63,7 +63,7 @@ export class WorkerdHost implements ServerHost {
       ...{ scriptPath, modules: true, modulesRoot: this.#folder, compatibilityDate: config.compatibility_date },
       port: Number(new URL(this.url).port),
       durableObjects: { [name]: { className, useSQLite: config.migrations[0].new_sqlite_classes.includes(className) } },
-      durableObjectsPersist: this.objects,
+      resourcePersistencePath: dirname(this.objects),
       bindings: Object.fromEntries(
         pairs.flatMap((flag, i) => (i % 2 ? [] : [[variableOf(flag.slice(2)), pairs[i + 1]]])),
       ),

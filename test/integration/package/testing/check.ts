@@ -9,8 +9,11 @@ import { npmInstall, run } from '../run.ts'
 const TEST = 'test/integration/package/testing/check.ts'
 const PACKAGES = [
   ...['react@19', 'react-dom@19', '@testing-library/react@16', '@testing-library/dom@10'],
+  // Vitest 5 refuses the types of Node 20 below.
   ...['vitest@4', 'jsdom', 'happy-dom'],
+  // Jest 30 compiles with Babel 7.
   ...['jest@30', 'jest-environment-jsdom@30', '@happy-dom/jest-environment', '@babel/preset-react@7'],
+  // The types of Node 26 need TypeScript 5.6.
   ...['typescript@5.4', '@types/node@20', '@types/react@19'],
 ]
 /** What tests in Vitest import is here under other names in Jest. */
