@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
-import { assign } from '../../../src/task-dispatcher/transitions.ts'
+import { assign, fence } from '../../../src/task-dispatcher/transitions.ts'
 import { QUEUES_ROOT, QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { Quota } from '../../simulation/space/quota.ts'
 import { link, Tab } from './tabs.ts'
@@ -68,7 +68,7 @@ test.each([false, true])('a task gets its lease with 2.5 MB free, if prefetched 
   const client = tab.client()
   const paths = new QueuePaths('outbox')
   const lease = { wid: 'w', id: 't', attempt: 0, workerVersion: -1, taskVersion: -1, isPrefetched }
-  const ops = assign(paths, -1, [lease])
+  const ops = [fence(paths, -1), ...assign(paths, [lease])]
   for (const { op, path } of ops) if (op !== 'create') await during(time, client.create(path, null, { parents: true }))
   await during(time, client.create(paths.mailbox('w'), null, { parents: true, ifMissing: true }))
   await fill(client)

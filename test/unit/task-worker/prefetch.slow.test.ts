@@ -115,9 +115,9 @@ describe('a prefetched task', () => {
   test('is not recalled if its start has overtaken the recall', async () => {
     const { member, next } = await behindLongTask(900)
     const { nodeAt } = tabs
-    const [record, term] = [nodeAt(paths.record('next')), nodeAt(paths.ctl)?.stat.version ?? 0]
+    const record = nodeAt(paths.record('next'))
     const lease = { wid: member.worker.id, id: 'next', attempt: 0 }
-    const ops = recall(paths, term, lease, record?.stat.version ?? 0, decodeRecord(record?.data ?? null))
+    const ops = recall(paths, lease, record?.stat.version ?? 0, decodeRecord(record?.data ?? null))
     member.slowness = 20
     await tabs.pass(900)
     expect(await tabs.codeOf(member.tab.client.multi(ops))).toBe('BadVersion')
