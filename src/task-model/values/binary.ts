@@ -37,10 +37,8 @@ export const isBlob = (value: unknown): value is Blob => {
  * The inverse of `tagOf` for binary data: wraps the buffer in the type called `name`, such as
  * `Uint8Array`. Returns null if this platform lacks that type.
  */
-export const binaryOf = (name: string, buffer: ArrayBuffer): ArrayBuffer | ArrayBufferView | null =>
-  name === 'ArrayBuffer' ? buffer : viewOf(name, buffer)
-
-function viewOf(name: string, buffer: ArrayBuffer): ArrayBufferView | null {
+export function binaryOf(name: string, buffer: ArrayBuffer): ArrayBuffer | ArrayBufferView | null {
+  if (name === 'ArrayBuffer') return buffer
   const type = Object.hasOwn(VIEWS, name) ? VIEWS[name] : undefined
   return type === undefined ? null : new type(buffer)
 }
@@ -52,7 +50,7 @@ function viewOf(name: string, buffer: ArrayBuffer): ArrayBufferView | null {
 export function copyBinary(value: ArrayBuffer | ArrayBufferView): ArrayBuffer | ArrayBufferView | null {
   if (!ArrayBuffer.isView(value)) return value.slice(0)
   const { buffer } = new Uint8Array(new Uint8Array(value.buffer, value.byteOffset, value.byteLength))
-  return viewOf(tagOf(value), buffer)
+  return binaryOf(tagOf(value), buffer)
 }
 
 /** Returns the `webkitRelativePath` of a file from a chosen folder, and otherwise undefined. */
