@@ -114,7 +114,7 @@ export const shortId = (id: string): string => (id.length > 26 ? `${id.slice(0, 
 
 /** Returns how a task is listed: by its job's items, as in `item 7 of album`, or else by its id. */
 export function taskLabel(id: string, jobs: ReadonlySet<string>): string {
-  const [, job = '', first, count] = /^(.+):(?:tk_)?[0-9a-f]{8}:(\d+)(?:-(\d+))?$/.exec(id) ?? []
+  const [, job = '', first, count] = /^(.+):(?:tk_[0-9a-f]{4})?[0-9a-f]{8}:(\d+)(?:-(\d+))?$/.exec(id) ?? []
   if (!jobs.has(job)) return shortId(id)
   const items = count === undefined ? `item ${first}` : `items from ${first}`
   return `${items} of ${shortId(job)}`

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { isWord } from '../../../../src/task-model/names.ts'
+import { parseMarkedRange, prefixFor } from '../../../../src/task-model/records/item-ids.ts'
 import { idOfRange, parseRange } from '../../../../src/task-model/records/job-records.ts'
 import { checkId, storedJobId, storedTaskId } from '../../../../src/task-model/task-ids.ts'
 import type { TaskContext } from '../../../../src/task-model/task-types.ts'
@@ -36,6 +37,10 @@ describe('a stored id', () => {
         const item = idOfRange({ prefix: `${storedJobId(id)}:0123abcd:`, first: 1e14, count: 1000 })
         expect(isWord(item)).toBe(true)
         expect(parseRange(item)?.job).toBe(storedJobId(id))
+        const prefix = prefixFor(storedJobId(id), '0123abcd', { isMarked: true })
+        const marked = idOfRange({ prefix, first: 2 ** 32, count: 1000 })
+        expect(isWord(marked)).toBe(true)
+        expect(parseMarkedRange(marked)?.job).toBe(storedJobId(id))
       }),
     )
   })

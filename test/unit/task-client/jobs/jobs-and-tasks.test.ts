@@ -1,7 +1,7 @@
 // A job is stored among the tasks, but users never see it as one.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Job, MapOptions } from '../../../../src/task-client/jobs/job-types.ts'
-import { QueuePaths } from '../../../../src/task-model/queue-paths.ts'
+import { bucketOf, QueuePaths } from '../../../../src/task-model/queue-paths.ts'
 import { type FilePage, FileQueueTabs } from '../../tasks/file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -85,6 +85,18 @@ test('jobs and watchJobs list the same jobs, also empty ones and those with ids 
   const ids = ['empty', 'full', 'full:0123abcd:0']
   expect(watched?.map(({ job }) => job.id)).toEqual(ids)
   expect((await tabs.until(here.queue.jobs())).map(({ id }) => id)).toEqual(ids)
+})
+
+test.each(['x:tk_0123abcd:5', 'x:tk_0123456789ab:5'])('the task %s runs from where 0.9 has stored it', async (id) => {
+  const { client } = here.tab
+  const paths = new QueuePaths('q')
+  await tabs.until(here.queue.add('read', 1, { id: 'plain' }))
+  const { data } = await tabs.until(client.getData(paths.record('plain')))
+  const bucket = `${paths.tasks}/${bucketOf(id)}`
+  await tabs.until(client.create(bucket, null, { ifMissing: true }))
+  await tabs.until(client.create(`${bucket}/${id}`, data))
+  await tabs.until(here.queue.worker({ read: () => 'read' }))
+  expect(await tabs.until(here.queue.handle('read', id).result())).toBe('read')
 })
 
 test.each(['ends', 'is cancelled', 'is deleted'])('a dependent is not written until its job %s', async (end) => {
