@@ -9,7 +9,7 @@ import type { ReportContext } from '../../task-model/report-basis.ts'
 import { storedTaskId } from '../../task-model/task-ids.ts'
 import type { TaskReport } from '../../task-model/task-types.ts'
 import { StoredJob } from '../jobs/job.ts'
-import { noTask } from '../task-handle.ts'
+import { checkIsTask, noTask } from '../task-handle.ts'
 import { reportsOf } from './task-list.ts'
 import type { Wanted } from './task-query.ts'
 import { reportOf } from './task-report.ts'
@@ -62,7 +62,7 @@ export function watchReport(
       const record = node && decodeRecord(node.data)
       needsOthers = record?.state === 'wait'
       if (node === null || record === null) throw noTask(id)
-      const report = await reportOf(session, paths, storedId, record, node.stat)
+      const report = await reportOf(session, paths, storedId, checkIsTask(record), node.stat)
       // The reason says whether another task has taken the deduplication key.
       needsOthers ||= report.reasonCode === 'result-unavailable'
       return { report, run: [node.stat.czxid, record.attempt, record.by, record.state].join() }

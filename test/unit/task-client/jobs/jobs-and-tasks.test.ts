@@ -99,6 +99,18 @@ test.each(['x:tk_0123abcd:5', 'x:tk_0123456789ab:5'])('the task %s runs from whe
   expect(await tabs.until(here.queue.handle('read', id).result())).toBe('read')
 })
 
+test('the handle of a task refuses the id of a job', async () => {
+  const job = await add([1], { id: 'a', shared: 'shared' })
+  const task = here.queue.handle('read', 'a')
+  for (const call of ['result', 'state', 'report', 'preview', 'runNow', 'cancel', 'retry'] as const)
+    expect([call, await tabs.codeOf(task[call]())]).toEqual([call, 'BadArguments'])
+  expect(await tabs.codeOf(task.events().next())).toBe('BadArguments')
+  const reports = here.queue.watchReport('a', { signal: new AbortController().signal })
+  expect((await tabs.until(reports.next())).value).toMatchObject({ report: null, error: { code: 'BadArguments' } })
+  await tabs.until(reports.return())
+  expect(await tabs.until(job.shared())).toBe('shared')
+})
+
 test.each(['ends', 'is cancelled', 'is deleted'])('a dependent is not written until its job %s', async (end) => {
   const job = await add([1, 2], { id: 'a' })
   const sum = vi.fn(() => 'sum')
