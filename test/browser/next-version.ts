@@ -13,6 +13,8 @@ export async function loadNextVersion(page: Page): Promise<Page> {
     const file = new URL(route.request().url()).pathname.slice('/next/'.length)
     return route.fulfill(file === '' ? { contentType: 'text/html', body: PAGE } : { path: join(lib, file) })
   })
+  // Chromium takes a routed document for a public one, which needs this to reach local servers.
+  await page.context().grantPermissions(['local-network-access'])
   await page.goto(base)
   await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   return page
