@@ -7,7 +7,10 @@ export function queueOf(path: string): string | null {
   return name || null
 }
 
-/** Given the path of a lease, returns the path of its task's record. Null for any other path. */
+/**
+ * Given the path of a lease, which is below `<queue>/a/<worker>`, returns the path of its task's
+ * record, `<queue>/t/<bucket>/<id>`. Null for any other path.
+ */
 export function recordOfLease(path: string): string | null {
   const [queue, part, , name = ''] = path.startsWith(`${QUEUES_ROOT}/`)
     ? path.slice(QUEUES_ROOT.length + 1).split('/')

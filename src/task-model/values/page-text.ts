@@ -12,6 +12,7 @@ export const REDUCERS: Record<string, (value: unknown) => unknown> = {
 /**
  * Serializes a value for the trip from a Web Worker to its page, which then stores it.
  * `postMessage` would ignore `toJSON`, and would not report which part cannot be sent.
+ * `argument` names the value in errors, and `take` extracts its files and bytes.
  */
 export const toPageText = (argument: string, value: unknown, take?: TakeBinary): string =>
   stringify(new Copier(argument, true, take).copy(value, true), REDUCERS)
