@@ -138,8 +138,7 @@ export async function readNodes(
       if (!signal?.aborted) take(from + i, node)
     }
     try {
-      // The reads do not get the signal: it would have thousands of listeners, and Node warns about
-      // that.
+      // The reads do not get the signal: it would have thousands of listeners.
       await unlessAborted(Promise.all(batch.map(read)), signal)
       from += batch.length
       size = Math.min(limit, size * 2)

@@ -10,8 +10,17 @@ import { untilTrue, type Watch } from '../../client/retrying/node-change.ts'
 import { dataOrNull } from '../../client/retrying/nodes.ts'
 import { limitConcurrency, TWO_LARGE_FILES, weightOf } from '../../files/limit-concurrency.ts'
 import { useOp } from '../../files/records.ts'
-import { type JobKey, liveHead, noJob, readHead, rewriteHead, untilHeadChanges } from '../../task-model/job-nodes.ts'
+import {
+  type JobKey,
+  liveHead,
+  noJob,
+  readHead,
+  rewriteHead,
+  type StoredHead,
+  untilHeadChanges,
+} from '../../task-model/job-nodes.ts'
 import { doneByOf, idOfRange, recordOfReused, SINGLES_MIN } from '../../task-model/records/job-records.ts'
+import { TaskCancelledError } from '../../task-model/task-error.ts'
 import { resultsInRecord, resultsToOutgoing } from '../../task-model/values/batch-values.ts'
 import { decodeItem, type EncodedItem } from '../../task-model/values/item.ts'
 import { type OutgoingValue, toOutgoing } from '../../task-model/values/outgoing.ts'
@@ -30,16 +39,21 @@ import type { WriterLock } from './writer-lock.ts'
 /** The most bytes of reused results in one record. No worker leaves more in the tree. */
 const RECORD_BYTES: number = 768 * 1024
 
+const CUT_SHORT = 'it has not got the results of the earlier job. Keep that job, and delete this one or use another id'
+
+const isOpen = ({ total, cancelled }: StoredHead['head']): boolean => total === null && cancelled === undefined
+
 /**
- * Resolves when the job has all results that it can reuse, or has ended. If another call holds the
- * lock, this waits until that call has stored them, or has stopped.
+ * Resolves when the job has all results that it can reuse. If another call holds the lock, this
+ * waits until that call has stored them, or has stopped. If the job is cancelled or deleted before,
+ * a call with `reuse` rejects, because its caller would otherwise delete the only results.
  */
 export async function reuseResults(parts: WriterParts, key: JobKey, plan: JobPlan, lock: WriterLock): Promise<void> {
   const { context, paths } = parts
   const { client } = context
   const isAdding = async (): Promise<boolean> => {
     const stored = await readHead(client, paths, key.job)
-    return stored?.prefix === key.prefix && stored.head.total === null && stored.head.cancelled === undefined
+    return stored?.prefix === key.prefix && isOpen(stored.head)
   }
   try {
     while (!(await lock.tryAcquire(plan.signal))) {
@@ -50,11 +64,14 @@ export async function reuseResults(parts: WriterParts, key: JobKey, plan: JobPla
         (await dataOrNull(client, lock.path, { watch })) === null
       await untilTrue(client, isChangedOrFree, plan.signal)
     }
-    if (plan.reuse !== null && (await isAdding())) await new ReuseWriter(parts, key, plan).run(plan.reuse)
+    const { head } = await liveHead(client, paths, key)
+    if (head.isReusing && head.cancelled !== undefined) throw noJob(plan.givenId)
+    if (plan.reuse !== null && isOpen(head)) await new ReuseWriter(parts, key, plan).run(plan.reuse)
     await rewriteHead(client, paths, key, (head) => ({ ...head, isReusing: undefined }))
   } catch (error) {
-    // The JobWriter reports that the job was cancelled or deleted.
     if (!hasCode(error, 'NoNode') || (await isAdding())) throw error
+    // Without `reuse`, the JobWriter reports that the job was cancelled or deleted.
+    if (plan.reuse !== null) throw new TaskCancelledError(plan.givenId, CUT_SHORT)
   }
 }
 
@@ -162,10 +179,8 @@ class ReuseWriter {
       value = await this.#serialize(results, lead)
     }
     const task = { id, record, afterVersion: this.#tracker.headVersion }
-    // Each write has a signal of its own, because Node warns about many listeners on one.
-    const signal = AbortSignal.any([this.#signal])
     await this.#ledger.record(spanOf(planned), 'readable', (op) =>
-      write(this.#parts, { ...task, also: [...uses, op] }, value, signal),
+      write(this.#parts, { ...task, also: [...uses, op] }, value, this.#signal),
     )
     // The task has no input, so `added` must wait for the second copies that it still lacks.
     if (lead.hasFiles || value?.files.length) this.#parts.copies.hasFiles = true

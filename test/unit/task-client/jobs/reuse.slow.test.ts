@@ -630,12 +630,12 @@ describe('a page that stops in the middle', () => {
     const slow = await tabs.page()
     const stall = stallLookups(slow)
     const mapping = slow.queue.map('run', inputs, { id: 'j', key, reuse })
+    const failure = mapping.catch((error: unknown) => error)
     await tabs.pass(500)
     await discard(await find(id))
     stall.resolve()
-    const job = await tabs.until(mapping)
-    if (id === 'j') expect(await tabs.errorOf(job.added)).toMatchObject({ name: 'TaskCancelledError' })
-    else expect(await resultOf(job)).toEqual(await shown(inputs.map(asFile)))
+    if (id === 'j') expect(await tabs.until(failure)).toMatchObject({ name: 'TaskCancelledError' })
+    else expect(await resultOf(await tabs.until(mapping))).toEqual(await shown(inputs.map(asFile)))
   })
 })
 
@@ -666,15 +666,30 @@ describe('a job that is changed while it takes over the results', () => {
     expect(ran).toEqual(['new'])
   })
 
-  test.each(['cancel', 'delete'] as const)('stops waiting for their files after %s', async (end) => {
-    await tabs.until((await find('j'))[end]())
-    const job = await tabs.until(mapping)
-    expect(await tabs.errorOf(job.added)).toMatchObject({ name: 'TaskCancelledError' })
+  test.each(['cancel', 'delete'] as const)(
+    'rejects after %s, so that its caller keeps the earlier job',
+    async (end) => {
+      const failure = mapping.catch((error: unknown) => error)
+      await tabs.until((await find('j'))[end]())
+      expect(await tabs.until(failure)).toMatchObject({ name: 'TaskCancelledError' })
+      stall.resolve()
+      await tabs.pass(500)
+      expect((await tabs.until(taskIds(here.tab.client, paths, ''))).filter((id) => id.startsWith('j:'))).toEqual([])
+      expect(await resultOf(reuse)).toEqual(await shown(words(40).map(asFile)))
+      expect(ran).toEqual([])
+    },
+  )
+
+  test('is refused again after cancel, until it is deleted', async () => {
+    const failure = mapping.catch((error: unknown) => error)
+    await tabs.until((await find('j')).cancel())
+    await tabs.until(failure)
     stall.resolve()
-    await tabs.pass(500)
-    expect((await tabs.until(taskIds(here.tab.client, paths, ''))).filter((id) => id.startsWith('j:'))).toEqual([])
-    expect(await resultOf(reuse)).toEqual(await shown(words(40).map(asFile)))
-    expect(ran).toEqual([])
+    const again = () => here.queue.map('run', inputs, { id: 'j', key, reuse })
+    expect(await tabs.errorOf(again())).toMatchObject({ name: 'TaskCancelledError' })
+    await discard(await find('j'))
+    expect(await resultOf(await tabs.until(again()))).toEqual(await shown(inputs.map(asFile)))
+    expect(ran).toEqual(['new'])
   })
 })
 
