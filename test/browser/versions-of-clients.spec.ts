@@ -67,7 +67,9 @@ test('an older gateway with the vote ends, is named by the newer page, and conti
     expect(older.output).toMatch(/tabkeeper: .*newer release/)
     await expectNotice(page, /^NoQuorum: .*older release.*a gateway/)
 
-    gateways.push(new Command(args, { env, cli: join(await nextVersionLib(), 'cli.js') }))
+    const newer = new Command(args, { env, cli: join(await nextVersionLib(), 'cli.js') })
+    gateways.push(newer)
+    await newer.waitFor(/serving ZooKeeper clients/)
     await opening
     expect(await childrenOf(page, '/')).toContain('before')
     expect(await write(page, '/after')).toBe('written')
