@@ -51,11 +51,14 @@ const EMPTY_BYTES = 1024
 const CALIBRATION_BYTES = 64 * 1024
 
 /**
- * Returns the factor that corrects later estimates. A small snapshot hardly lowers them, because a
+ * Returns the factor that corrects later estimates. A small snapshot never lowers them, because a
  * low estimate lets a tree outgrow its share of the quota.
  */
 const correctionOf = (actual: number, guessed: number): number =>
-  Math.max(actual / guessed, (actual + CALIBRATION_BYTES) / (guessed + CALIBRATION_BYTES))
+  Math.max(
+    actual / guessed,
+    actual < CALIBRATION_BYTES ? 1 : (actual + CALIBRATION_BYTES) / (guessed + CALIBRATION_BYTES),
+  )
 
 /** A point-in-time snapshot that is being encoded. */
 interface Frozen {

@@ -13,4 +13,5 @@ test('a snapshot of a nearly empty tree does not distort the estimate for a larg
   encoder.measured({ content: [new Uint8Array(700)] } as Partial<ServerLogRecord> as ServerLogRecord)
   await during(time, client.create('/large', new Uint8Array(500_000)))
   expect(encoder.estimate / 500_000).toBeCloseTo(1, 1)
+  expect(encoder.estimate).toBeGreaterThan(500_000 + 1024)
 })
