@@ -34,6 +34,8 @@ async function openNewer(context: BrowserContext, old: Page, nextLib: string, ta
     const file = new URL(route.request().url()).pathname.slice('/next/'.length)
     return route.fulfill(file === '' ? { contentType: 'text/html', body: NEWER_PAGE } : { path: join(nextLib, file) })
   })
+  // Chromium takes a routed document for a public one, which needs this to reach local servers.
+  await context.grantPermissions(['local-network-access'])
   const page = await context.newPage()
   await page.goto(`${origin}/next/`)
   await writeFrom(page, target)
