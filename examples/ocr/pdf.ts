@@ -46,6 +46,9 @@ class CanvasFactory {
     const canvas = new OffscreenCanvas(width, height)
     return { canvas, context: canvas.getContext('2d', { willReadFrequently: true }) }
   }
+  getNoAlphaContext(canvas: OffscreenCanvas) {
+    return canvas.getContext('2d', { alpha: false, willReadFrequently: true })
+  }
   reset({ canvas }: { canvas: OffscreenCanvas }, width: number, height: number) {
     Object.assign(canvas, { width, height })
   }
@@ -58,6 +61,7 @@ class FilterFactory {
   addFilter = () => 'none'
   addAlphaFilter = () => 'none'
   addLuminosityFilter = () => 'none'
+  addKnockoutFilter = () => 'none'
   destroy() {}
 }
 
