@@ -2,6 +2,7 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { hasCode } from '../../../src/base/errors.ts'
 import { isWitness } from '../../../src/base/witness-id.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
@@ -56,11 +57,12 @@ const voteIsThere = (device: KeptDevice) =>
 /** Writes, however long it takes. Returns for how many milliseconds. */
 async function write(device: KeptDevice, path: string): Promise<number> {
   const began = performance.now()
-  for (;;) {
+  for (let isRetry = false; ; isRetry = true) {
     const done = await Promise.race([
       device.client.create(path).then(
         () => true,
-        () => false,
+        // An earlier attempt may have been committed although its reply was lost.
+        (error: unknown) => isRetry && hasCode(error, 'NodeExists'),
       ),
       new Promise((resolve) => setTimeout(resolve, 8000, null)),
     ])
