@@ -7,6 +7,7 @@ import { readNode } from './nodes.ts'
 import type { QueueContext } from './queue-context.ts'
 import type { QueuePaths } from './queue-paths.ts'
 import { pausedFor, pauseEnd } from './records/timed-pause.ts'
+import { StopSignal } from './stop-signal.ts'
 import type { TermStart } from './task-facts.ts'
 
 /**
@@ -60,7 +61,7 @@ export async function dispatcherTime(
   const hasSlept = (reading: Reading): boolean => Math.abs(wallTime() - reading.wall - since(reading)) > 1000
   let reading = scopeOf(client).part(lastReading).reading
   if (reading === undefined || reading.zxid < term.zxid || since(reading) > VALID_FOR || hasSlept(reading)) {
-    const waiting = new AbortController()
+    using waiting = new StopSignal()
     const { signal } = waiting
     if (mayEstimate) {
       if (client.state !== 'connected') return { now: wallTime(), term }
@@ -74,8 +75,6 @@ export async function dispatcherTime(
       // A page that cannot write falls back on its own clock.
       if (!hasCode(error, 'NoAuth', 'QuotaExceeded', 'Aborted')) throw error
       return { now: wallTime(), term }
-    } finally {
-      waiting.abort()
     }
   }
   // Round, because the monotonic clock has fractions of a millisecond, and the times that are

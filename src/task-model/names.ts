@@ -80,3 +80,12 @@ export const checkLabels = (argument: string, value: unknown): Labels =>
   isLabels(value)
     ? value
     : fail(argument, `must be at most ${LABELS_MAX} texts (of at most 256 characters), numbers or booleans by name`)
+
+export const checkBoolean = (argument: string, value: unknown): boolean =>
+  typeof value === 'boolean' ? value : fail(argument, 'must be true or false')
+
+/** Returns an option that is undefined or one of the allowed words, or throws BadArguments. */
+export function checkOneOf<T extends string>(argument: string, value: unknown, allowed: readonly T[]): T | undefined {
+  if (value === undefined || allowed.includes(value as T)) return value as T | undefined
+  return fail(argument, `must be ${allowed.slice(0, -1).join(', ')} or ${allowed.at(-1)}`)
+}

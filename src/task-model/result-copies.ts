@@ -1,12 +1,12 @@
 import { equalBytes } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
-import { readNode } from './nodes.ts'
+import { readTask } from './known-tasks.ts'
 import type { QueueContext } from './queue-context.ts'
 import type { QueuePaths } from './queue-paths.ts'
 import { originOf } from './records/nonce.ts'
 import { withNeededInput } from './records/rerun.ts'
-import { encodeRecord, readRecord, type TaskRecord } from './records/task-record.ts'
+import { encodeRecord, type TaskRecord } from './records/task-record.ts'
 import { holdersOf, spareCopy } from './values/file-holders.ts'
 import { filesOf } from './values/file-part.ts'
 
@@ -47,14 +47,10 @@ async function releaseInput(
   { value }: TaskRecord,
 ): Promise<void> {
   const path = paths.record(id)
-  const [node, holders] = await Promise.all([readNode(client, path), holdersOf(client, filesOf(value))])
-  const record = readRecord(node?.data ?? null)
+  const [task, holders] = await Promise.all([readTask(client, paths, id), holdersOf(client, filesOf(value))])
   // The task may have run again since, and have another result.
-  if (node === null || record?.input === undefined || !equalBytes(record.value.bytes, value.bytes)) return
-  const next = withNeededInput(
-    id,
-    record,
-    holders.map((ofFile) => ({ holders: ofFile })),
-  )
-  if (next.input === undefined) await client.setData(path, encodeRecord(next), { version: node.stat.version })
+  if (task?.record.input === undefined || !equalBytes(task.record.value.bytes, value.bytes)) return
+  const places = holders.map((ofFile) => ({ holders: ofFile }))
+  const next = withNeededInput(id, task.record, places)
+  if (next.input === undefined) await client.setData(path, encodeRecord(next), { version: task.stat.version })
 }

@@ -3,15 +3,16 @@
 // again. The task returns to the queue instead, which uses no retry.
 import { backoff } from '../base/backoff.ts'
 import { swallow } from '../base/debug.ts'
-import { hasCode } from '../base/errors.ts'
-import { type NodeData, readNodes } from '../client/retrying/nodes.ts'
 import { limitConcurrency } from '../files/limit-concurrency.ts'
 import { sleep } from '../recipes/deadline.ts'
 import { resultsOfAfter } from '../task-client/jobs/dependents.ts'
 import { JobTracker } from '../task-client/jobs/job-tracker.ts'
+import { readEach } from '../task-model/known-tasks.ts'
+import { nullOn } from '../task-model/null-on.ts'
 import { lacksFiles, MISSING_FILE } from '../task-model/records/file-wait.ts'
 import { entryOf, JOB_OPEN } from '../task-model/records/job-records.ts'
-import { readRecord, type TaskFailure, type TaskRecord } from '../task-model/records/task-record.ts'
+import type { TaskFailure, TaskRecord } from '../task-model/records/task-record.ts'
+import { StopSignal } from '../task-model/stop-signal.ts'
 import { givenBackRecord, postponedRecord, unstartedRecord } from '../task-model/transitions.ts'
 import { holdersOf, unreachableFile } from '../task-model/values/file-holders.ts'
 import { type FilePart, filesOf } from '../task-model/values/file-part.ts'
@@ -36,19 +37,13 @@ interface Dependencies {
 }
 
 async function readDependencies({ queue, paths, record: { after } }: ActiveRun): Promise<Dependencies> {
-  const nodes: (NodeData | null)[] = []
-  await readNodes(
-    queue.client,
-    after.map((id) => paths.record(id)),
-    (at, node) => {
-      nodes[at] = node
-    },
-  )
+  const records = new Map<string, TaskRecord | undefined>()
+  await readEach(queue.client, paths, after, (id, task) => records.set(id, task?.record))
   const all: FilePart[] = []
   const waitsFor: string[] = []
   let open: string | undefined
-  for (const [at, id] of after.entries()) {
-    const record = readRecord(nodes[at]?.data ?? null)
+  for (const id of after) {
+    const record = records.get(id)
     if (record?.state !== 'wait' && record?.state !== 'done') continue
     waitsFor.push(id)
     const entry = entryOf(id, record)
@@ -57,9 +52,7 @@ async function readDependencies({ queue, paths, record: { after } }: ActiveRun):
     else {
       const job = new JobTracker(queue, paths, { job: id, prefix: entry.prefix })
       // `resultsOfAfter` reports a job that was deleted.
-      const isRead = await job
-        .read()
-        .catch((error: unknown) => (hasCode(error, 'NoNode') ? null : Promise.reject(error)))
+      const isRead = await job.read().catch(nullOn('NoNode'))
       if (isRead && !job.hasEnded) open = id
       for (const task of job.tasks.values()) if (task.record.state === 'done') all.push(...task.files)
     }
@@ -104,8 +97,8 @@ export async function stillWithoutResults(run: ActiveRun): Promise<Outcome | nul
  */
 export async function dependencyResults(run: ActiveRun): Promise<unknown[]> {
   const { queue, paths, record, task } = run
-  const stop = new AbortController()
-  const signal = AbortSignal.any([task.signal, stop.signal])
+  using stop = new StopSignal(task.signal)
+  const { signal } = stop
   const returning = (waitsFor: readonly string[], why: TaskFailure) => (before: TaskRecord) =>
     waitingAgain(givenBackRecord(before), before, why, waitsFor)
   const check = async (): Promise<Dependencies> => {
@@ -117,25 +110,21 @@ export async function dependencyResults(run: ActiveRun): Promise<unknown[]> {
   const checkAgain = async (): Promise<never> => {
     for (;;) await sleep(queue.clock, CHECK_EVERY, signal).then(check)
   }
-  try {
-    const { files, waitsFor } = await check()
-    // This only rejects when the results are read, or the run or its session has ended.
-    checkAgain().catch(swallow())
-    // The files are fetched first, because a device may be online and yet unreachable.
-    const limited = limitConcurrency(FETCHED_TOGETHER)
-    const fetch = async (file: FilePart): Promise<void> => {
-      signal.throwIfAborted()
-      if (await queue.files?.has(file)) return
-      await fetchOrGiveBack(
-        run,
-        (why) => returning(waitsFor, why),
-        async (onWaiting) =>
-          queue.files?.open(file, { signal, onWaiting: () => onWaiting([file]), onProgress: () => onWaiting([]) }),
-      )
-    }
-    await Promise.all(files.map((file) => limited(() => fetch(file))))
-    return await resultsOfAfter(queue, paths, record, task.signal)
-  } finally {
-    stop.abort()
+  const { files, waitsFor } = await check()
+  // This only rejects when the results are read, or the run or its session has ended.
+  checkAgain().catch(swallow())
+  // The files are fetched first, because a device may be online and yet unreachable.
+  const limited = limitConcurrency(FETCHED_TOGETHER)
+  const fetch = async (file: FilePart): Promise<void> => {
+    signal.throwIfAborted()
+    if (await queue.files?.has(file)) return
+    await fetchOrGiveBack(
+      run,
+      (why) => returning(waitsFor, why),
+      async (onWaiting) =>
+        queue.files?.open(file, { signal, onWaiting: () => onWaiting([file]), onProgress: () => onWaiting([]) }),
+    )
   }
+  await Promise.all(files.map((file) => limited(() => fetch(file))))
+  return await resultsOfAfter(queue, paths, record, task.signal)
 }

@@ -1,10 +1,9 @@
 // Finds out whether a job's items have been completed on this device, or only on others.
-import { readNodes } from '../client/retrying/nodes.ts'
 import { idsOfJob } from '../task-client/jobs/job-ids.ts'
+import { readEach } from '../task-model/known-tasks.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'
 import type { QueuePaths } from '../task-model/queue-paths.ts'
 import { doneByOf, entryOf, isJobPart } from '../task-model/records/job-records.ts'
-import { readRecord } from '../task-model/records/task-record.ts'
 import type { CachedJob } from './job-cache.ts'
 
 /** A job is read again after this many milliseconds, and not for each of its items. */
@@ -30,19 +29,14 @@ export async function isDoneOnlyElsewhere(
   const places: Reading['places'] = reading?.places ?? new Set()
   const read = async (): Promise<void> => {
     const ids = await idsOfJob({ client }, paths, job.key.prefix)
-    await readNodes(
-      client,
-      ids.map((id) => paths.record(id)),
-      (at, node) => {
-        const record = readRecord(node?.data ?? null)
-        if (record?.state !== 'done') return
-        const entry = entryOf(ids[at] as string, record)
-        const isHere =
-          ownWorkers?.has(record.by?.split('/')[0] ?? '') ?? doneByOf(record).id === (files?.browser ?? wid)
-        // A batch that has only split is done too.
-        if (isJobPart(entry) && entry.owned > 0) places.add(isHere ? 'here' : 'elsewhere')
-      },
-    )
+    await readEach(client, paths, ids, (id, task) => {
+      if (task?.record.state !== 'done') return
+      const { record } = task
+      const entry = entryOf(id, record)
+      const isHere = ownWorkers?.has(record.by?.split('/')[0] ?? '') ?? doneByOf(record).id === (files?.browser ?? wid)
+      // A batch that has only split is done too.
+      if (isJobPart(entry) && entry.owned > 0) places.add(isHere ? 'here' : 'elsewhere')
+    })
   }
   if (places.has('here')) return false
   if (reading === undefined || reading.validUntil < clock.now()) {

@@ -6,13 +6,15 @@ import type { CallOptions } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions } from '../../client/known-options.ts'
 import { repeatable } from '../../client/retrying/after-stop.ts'
-import { readNodes } from '../../client/retrying/nodes.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
+import { type KnownTask, readEach } from '../../task-model/known-tasks.ts'
+import { nullOn } from '../../task-model/null-on.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
-import { readRecord } from '../../task-model/records/task-record.ts'
+import type { TaskRecord } from '../../task-model/records/task-record.ts'
+import { StopSignal } from '../../task-model/stop-signal.ts'
 import { storedTaskId } from '../../task-model/task-ids.ts'
 import type { AddOptions, TaskHandle } from '../../task-model/task-types.ts'
 import type { ItemResult } from '../jobs/job-types.ts'
@@ -21,7 +23,7 @@ import { Subscription } from '../reading/queue-view.ts'
 import { type FollowTasks, resultStream } from '../reading/result-stream.ts'
 import { saveResults } from '../reading/saved-results.ts'
 import { waitForEnd } from '../reading/wait-for-end.ts'
-import { noTask, StoredTask } from '../task-handle.ts'
+import { noTask } from '../task-handle.ts'
 import { ITEM, idOf } from './new-task.ts'
 
 /** The number of a batch's tasks in each state. */
@@ -110,60 +112,51 @@ type BatchState = Exclude<keyof BatchProgress, 'total'>
  */
 export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: TaskHandle<Out>[]): Batch<Out> {
   const tasks: readonly TaskHandle<Out>[] = [...handles]
+  const ids = tasks.map(({ id }) => storedTaskId(id))
 
-  const readStates = async (signal?: AbortSignal): Promise<readonly BatchState[]> => {
-    const found: BatchState[] = []
-    const nodes = tasks.map(({ id }) => paths.record(storedTaskId(id)))
-    const take = (at: number, node: { readonly data: Uint8Array | null } | null): void => {
-      const state = readRecord(node?.data ?? null)?.state ?? 'collected'
-      found[at] = state === 'wait' ? 'open' : state
-    }
-    await repeatable(context, () => readNodes(context.client, nodes, take, signal))
-    return found
+  /** Resolves with a task's final record, or with null if it was deleted. It downloads no files. */
+  const endOf = (id: string, signal: AbortSignal, purpose: 'result' | 'end'): Promise<TaskRecord | null> =>
+    waitForEnd(context, paths.record(id), { signal }, () => noTask(id), purpose).catch(nullOn('NoNode'))
+
+  const readStates = async (signal?: AbortSignal): Promise<BatchState[]> => {
+    const found = new Map<string, BatchState>()
+    const take = (id: string, task: KnownTask | null): unknown => found.set(id, stateOf(task?.record))
+    await repeatable(context, () => readEach(context.client, paths, ids, take, signal))
+    return ids.map((id) => found.get(id) as BatchState)
   }
 
   async function result(options: WaitOptions = {}): Promise<Out[]> {
     using wait = waitSignal(context.clock, options)
-    const stop = new AbortController()
-    const signalOf = signalsFor(AbortSignal.any([wait.signal, stop.signal]))
-    try {
-      return await Promise.all(tasks.map((task, at) => task.result({ signal: signalOf(at) })))
-    } finally {
-      // After a failure the other results are not needed.
-      stop.abort()
-    }
+    // After a failure the other results are not needed.
+    using stop = new StopSignal(wait.signal)
+    const signalOf = signalsFor(stop.signal)
+    return await Promise.all(tasks.map((task, at) => task.result({ signal: signalOf(at) })))
   }
 
   async function* events(options: CallOptions = {}): AsyncGenerator<BatchProgress, void, undefined> {
     const { signal } = checkWait(options, SIGNAL)
-    const stop = new AbortController()
-    const overOf = signalsFor(signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal]))
+    using stop = new StopSignal(signal)
+    const signalOf = signalsFor(stop.signal)
     const wakeSignal = new WakeSignal()
-    const states = [...(await readStates(signal))]
+    const states = await readStates(signal)
     // Each unfinished task gets its own wait, which updates `states` and wakes the loop below.
     let failure: { readonly error: unknown } | null = null
-    const follow = async (at: number): Promise<void> => {
+    const follow = async (id: string, at: number): Promise<void> => {
       try {
-        const task = new StoredTask(context, paths, (tasks[at] as TaskHandle<Out>).id)
-        using _ = warnOfStop(context, 'events()', { queue: paths.name, id: task.storedId })
-        states[at] = await endOf(task, overOf(at))
+        using _ = warnOfStop(context, 'events()', { queue: paths.name, id })
+        states[at] = stateOf(await endOf(id, signalOf(at), 'end'))
       } catch (error) {
         failure ??= { error }
       }
       wakeSignal.wake()
     }
-    states.forEach((state, at) => {
-      if (state === 'open') void follow(at)
-    })
-    try {
+    for (const [at, id] of ids.entries()) if (states[at] === 'open') void follow(id, at)
+
+    yield progressOf(states)
+    while (states.includes('open')) {
+      await wakeSignal.wait()
+      if (failure !== null) throw (failure as { readonly error: unknown }).error
       yield progressOf(states)
-      while (states.includes('open')) {
-        await wakeSignal.wait()
-        if (failure !== null) throw (failure as { readonly error: unknown }).error
-        yield progressOf(states)
-      }
-    } finally {
-      stop.abort()
     }
   }
 
@@ -173,11 +166,8 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
   // each task is one item.
   const follow: FollowTasks = async (onEnd, signal) => {
     const signalOf = signalsFor(signal)
-    const wait = async (task: TaskHandle<Out>, first: number): Promise<void> => {
-      const id = storedTaskId(task.id)
-      const record = await waitForEnd(context, paths.record(id), { signal: signalOf(first) }, () => noTask(id)).catch(
-        (error: unknown) => (hasCode(error, 'NoNode') ? null : Promise.reject(error)),
-      )
+    const wait = async (id: string, first: number): Promise<void> => {
+      const record = await endOf(id, signalOf(first), 'result')
       onEnd({ id, record, first, count: 1, isBatch: false, handle: tasks[first] })
     }
     // A stopped group is reported last, like a failure, so that the other groups' results arrive.
@@ -186,14 +176,14 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
       if (!hasCode(error, 'GroupStopped')) throw error
       stopped ??= error
     }
-    await Promise.all(tasks.map((task, first) => wait(task, first).catch(deferStop)))
+    await Promise.all(ids.map((id, first) => wait(id, first).catch(deferStop)))
     if (stopped !== undefined) throw stopped
   }
   const results = (options: CallOptions = {}): AsyncGenerator<ItemResult<Out>, void, undefined> =>
     resultStream(context, paths, follow, checkWait(options, SIGNAL))
 
   function subscribe(signal: AbortSignal): Subscription {
-    const records = new Set(tasks.map(({ id }) => paths.record(storedTaskId(id))))
+    const records = new Set(ids.map((id) => paths.record(id)))
     return new Subscription(context, { roots: [paths.tasks], signal, onChange: ({ path }) => records.has(path) })
   }
 
@@ -204,22 +194,8 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
   return Object.defineProperties(handles, Object.fromEntries(hidden)) as Batch<Out>
 }
 
-/**
- * Waits for a task's final state. Unlike a normal handle, a StoredTask does not download the files
- * of the result, which are not needed here.
- */
-async function endOf(task: StoredTask<unknown>, signal: AbortSignal): Promise<BatchState> {
-  try {
-    await task.result({ signal })
-    return 'done'
-  } catch (error) {
-    const { code } = error as { readonly code?: unknown }
-    if (code === 'TaskFailed') return 'failed'
-    if (code === 'TaskCancelled') return 'cancelled'
-    if (code === 'NoNode') return 'collected'
-    throw error
-  }
-}
+const stateOf = (record: TaskRecord | null | undefined): BatchState =>
+  record?.state === 'wait' ? 'open' : (record?.state ?? 'collected')
 
 function progressOf(states: readonly BatchState[]): BatchProgress {
   const progress = { total: states.length, open: 0, done: 0, failed: 0, cancelled: 0, collected: 0 }

@@ -9,6 +9,7 @@ import { unlessAborted } from '../../client/abort.ts'
 import { inKnownSession, unlessRefused } from '../../client/retrying/after-stop.ts'
 import { writeInOrder } from '../../client/retrying/call-order.ts'
 import { scopeOf } from '../../client/scope.ts'
+import { getOrAdd } from '../../task-model/get-or-add.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { limitsOf, type QueueConfig } from '../../task-model/records/queue-config.ts'
@@ -51,6 +52,12 @@ export interface CallSequence {
   readonly latest: Map<string, AddCall>
   /** The unfinished `map` calls, by their ids as `after` has them. The promises never reject. */
   readonly openingJobs: Map<string, Promise<unknown>>
+  /** The unfinished changes by task id. A change of many tasks is listed under ANY_TASK. */
+  readonly changes: Map<string, Promise<unknown>>
+  /** By job id, the unfinished cancellations and deletions. Later `map` calls wait for them. */
+  readonly endingJobs: Map<string, Promise<unknown>>
+  /** By job id, the `map` calls that still have their places. Later changes wait for them. */
+  readonly startingJobs: Map<string, Promise<unknown>>
   /** The number of tasks and schedules so far. It gives each record its position in call order. */
   calls: number
   /** How often this keeper has configured or deleted the queue, which outdates cached limits. */
@@ -61,40 +68,25 @@ export interface CallSequence {
 }
 
 const sequencesByQueue = (): Map<string, CallSequence> => new Map()
-/**
- * For the record of each task with unfinished changes: resolves when they have settled. A change of
- * many tasks is listed under the root of its queue.
- */
-const changesByRecord = (): Map<string, Promise<unknown>> => new Map()
-/** For the head of each job that is being cancelled or deleted: resolves when that has settled. */
-const endingsByHead = (): Map<string, Promise<unknown>> => new Map()
-/** For the head of each job: resolves when its `map` calls have settled or given up their places. */
-const startsByHead = (): Map<string, Promise<unknown>> => new Map()
+const ANY_TASK = ''
 
-export function callSequenceOf(context: QueueContext, paths: QueuePaths): CallSequence {
-  const queues = scopeOf(context.client).keeper.part(sequencesByQueue)
-  const known = queues.get(paths.name)
-  if (known !== undefined) return known
-  const submitter = new Submitter(context, paths)
-  const turns = new WriteOrder(() => submitter.flush())
-  const sequence: CallSequence = {
-    submitter,
-    turns,
-    latest: new Map(),
-    openingJobs: new Map(),
-    calls: 0,
-    configurations: 0,
-    deleting: null,
-    period: new Period(),
-  }
-  queues.set(paths.name, sequence)
-  return sequence
-}
-
-/** Lets later calls that have `id` in their `after` wait until this `map` call has settled. */
-export function noteOpeningJob({ openingJobs }: CallSequence, id: string, opening: Promise<unknown>): void {
-  noteUnfinished(openingJobs, id, opening)
-}
+export const callSequenceOf = (context: QueueContext, paths: QueuePaths): CallSequence =>
+  getOrAdd(scopeOf(context.client).keeper.part(sequencesByQueue), paths.name, () => {
+    const submitter = new Submitter(context, paths)
+    return {
+      submitter,
+      turns: new WriteOrder(() => submitter.flush()),
+      latest: new Map(),
+      openingJobs: new Map(),
+      changes: new Map(),
+      endingJobs: new Map(),
+      startingJobs: new Map(),
+      calls: 0,
+      configurations: 0,
+      deleting: null,
+      period: new Period(),
+    }
+  })
 
 /** Lets a later `queue.delete` wait until this call has settled. */
 export function noteAdding({ period }: CallSequence, adding: Promise<unknown>): void {
@@ -102,33 +94,8 @@ export function noteAdding({ period }: CallSequence, adding: Promise<unknown>): 
   adding.then(period.leave, period.leave)
 }
 
-/** Lets later changes of this job, and `queue.delete`, wait until `start` has resolved. */
-export function noteStartingJob(context: QueueContext, paths: QueuePaths, id: string, start: Promise<void>): void {
-  noteAdding(callSequenceOf(context, paths), start)
-  noteUnfinished(scopeOf(context.client).keeper.part(startsByHead), paths.record(id), start)
-}
-
-/** Wraps a change of a job, so that it waits for the keeper's earlier `map` calls with its id. */
-export function afterStart<T>(
-  context: QueueContext,
-  paths: QueuePaths,
-  id: string,
-  change: () => Promise<T>,
-): () => Promise<T> {
-  const start = scopeOf(context.client).keeper.part(startsByHead).get(paths.record(id))
-  return start === undefined ? change : () => start.then(change)
-}
-
-/** Lets later `map` calls with this job's id wait until its cancellation or deletion has settled. */
-export function noteEndingJob({ client }: QueueContext, paths: QueuePaths, id: string, ending: Promise<unknown>): void {
-  noteUnfinished(scopeOf(client).keeper.part(endingsByHead), paths.record(id), ending)
-}
-
-/** If the keeper is ending this job, returns a promise that resolves when that has settled. */
-export const endingOf = ({ client }: QueueContext, paths: QueuePaths, id: string): Promise<unknown> | undefined =>
-  scopeOf(client).keeper.part(endingsByHead).get(paths.record(id))
-
-function noteUnfinished(calls: Map<string, Promise<unknown>>, key: string, call: Promise<unknown>): void {
+/** Lists `call` under `key` until it and the earlier calls with that key have settled. */
+export function noteUnfinished(calls: Map<string, Promise<unknown>>, key: string, call: Promise<unknown>): void {
   const settled = Promise.allSettled([calls.get(key), call]).then(() => {
     if (calls.get(key) === settled) calls.delete(key)
   })
@@ -169,36 +136,28 @@ export function changeTask<T>(
   change: () => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  const { keeper } = scopeOf(context.client)
-  const changes = keeper.part(changesByRecord)
-  const added = keeper.part(sequencesByQueue).get(paths.name)?.latest.get(id)?.ended
-  const earlier = [added ?? [], changes.get(paths.root) ?? []].flat()
+  const { changes, latest } = callSequenceOf(context, paths)
+  const earlier = [latest.get(id)?.ended ?? [], changes.get(ANY_TASK) ?? []].flat()
   const changing = writeInOrder(context, paths.record(id), () => afterAll(earlier, change), { signal })
-  noteUnfinished(changes, paths.record(id), changing)
+  noteUnfinished(changes, id, changing)
   return changing
 }
 
 /** Like `changeTask`, for a change that may concern any task. It must not call `changeTask`. */
 export function changeTasks<T>(context: QueueContext, paths: QueuePaths, change: () => Promise<T>): Promise<T> {
-  const changes = scopeOf(context.client).keeper.part(changesByRecord)
-  const earlier = [...changes].filter(([path]) => `${path}/`.startsWith(`${paths.root}/`)).map(([, settled]) => settled)
+  const { changes } = callSequenceOf(context, paths)
+  const earlier = [...changes.values()]
   const changing = inKnownSession(context, 'write', () => afterAll(earlier, change))
-  noteUnfinished(changes, paths.root, changing)
+  noteUnfinished(changes, ANY_TASK, changing)
   return changing
 }
 
 const afterAll = <T>(earlier: readonly Promise<unknown>[], change: () => Promise<T>): Promise<T> =>
   earlier.length === 0 ? change() : Promise.all(earlier).then(change)
 
-/** If the keeper is changing this task, returns a promise that resolves when that has settled. */
-export const changesOf = ({ client }: QueueContext, paths: QueuePaths, id: string): Promise<unknown> | undefined =>
-  scopeOf(client).keeper.part(changesByRecord).get(paths.record(id))
-
 interface CallTerms {
   /** The id, if the caller has given one. */
   readonly id: string | undefined
-  /** The result of `changesOf` for that id. */
-  readonly changes: Promise<unknown> | undefined
   /** True if the task can share a transaction with others outside an ordered group. */
   readonly isBatched: boolean
   /** In an ordered group, only its files keep a task from that. */
@@ -232,11 +191,11 @@ export class AddCall {
   #isHeld: boolean | undefined
   #hasEnded = false
   /** Resolves when this call and its `#earlier` have ended. It needs an id or a key. */
-  #ended: Promise<unknown> | undefined
+  readonly ended: Promise<unknown> | undefined
   #end: (() => void) | undefined
 
   constructor(sequence: CallSequence, { group, dedup, after }: TaskRecord, terms: CallTerms) {
-    const { turns, latest, openingJobs, period } = sequence
+    const { turns, latest, openingJobs, changes, period } = sequence
     this.#sequence = sequence
     this.#period = period
     period.enter()
@@ -252,25 +211,22 @@ export class AddCall {
     this.#slowDependencies = after
       .flatMap((id) => latest.get(id) ?? [])
       .filter((call) => terms.hasFiles || call.#terms.isSlow)
-    this.#otherCalls = after.flatMap((id) => openingJobs.get(id) ?? []).concat(terms.changes ?? [])
+    const ownChanges = terms.id === undefined ? undefined : changes.get(terms.id)
+    this.#otherCalls = after.flatMap((id) => openingJobs.get(id) ?? []).concat(ownChanges ?? [])
     if (names.length === 0) return
     for (const name of names) latest.set(name, this)
     const own = new Promise<void>((resolve) => {
       this.#end = resolve
     })
-    this.#ended = Promise.all([own, this.#untilEarlierEnd()]).then(() => {
+    this.ended = Promise.all([own, this.#untilEarlierEnd()]).then(() => {
       this.#earlier = []
       this.#slowDependencies = []
       for (const name of names) if (latest.get(name) === this) latest.delete(name)
     })
   }
 
-  get ended(): Promise<unknown> | undefined {
-    return this.#ended
-  }
-
   #untilEarlierEnd(): Promise<unknown> {
-    return Promise.all([...this.#earlier.map((call) => call.#ended), ...this.#otherCalls])
+    return Promise.all([...this.#earlier.map((call) => call.ended), ...this.#otherCalls])
   }
 
   #isHeldBy(config: QueueConfig): boolean {

@@ -2,6 +2,7 @@ import { fromUtf8 } from '../../base/bytes.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { NodeData } from '../../client/retrying/nodes.ts'
 import { untilAnswered } from '../../client/retrying/retry.ts'
+import { WakeSignal } from '../../recipes/wake-signal.ts'
 import { ensureQueue, findBuckets, readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
@@ -36,9 +37,8 @@ interface Published {
 }
 
 /** Reads the statistics that the dispatcher, which assigns tasks to workers, has last written. */
-export async function readStats(context: QueueContext, paths: QueuePaths): Promise<Published> {
-  return publishedIn(await readNode(context.client, paths.stat))
-}
+export const readStats = async ({ client }: QueueContext, paths: QueuePaths): Promise<Published> =>
+  publishedIn(await readNode(client, paths.stat))
 
 /** Decodes the statistics node. `node` is null if it does not exist. */
 export function publishedIn(node: NodeData | null): Published {
@@ -76,7 +76,7 @@ export class QueueCapacity {
   #published: number | undefined
   /** Counts the calls of `taskEnded`, which wakes the first of `#waiting`. */
   #ends = 0
-  readonly #waiting = new Set<() => void>()
+  readonly #waiting = new Set<WakeSignal>()
 
   constructor(context: QueueContext, paths: QueuePaths) {
     this.#context = context
@@ -139,15 +139,12 @@ export class QueueCapacity {
       if (kind === 'head' && this.#sequence.deleting !== null) return
       if (ends !== this.#ends) continue
       onWait()
-      let wake = (): void => undefined
-      const room = new Promise<void>((resolve) => {
-        wake = resolve
-      })
-      this.#waiting.add(wake)
-      const stopTimer = this.#context.clock.after(READ_EVERY, wake)
-      await unlessAborted(room, signal).finally(() => {
+      const room = new WakeSignal()
+      const stopTimer = this.#context.clock.after(READ_EVERY, () => room.wake())
+      this.#waiting.add(room)
+      await unlessAborted(room.wait(), signal).finally(() => {
         stopTimer()
-        this.#waiting.delete(wake)
+        this.#waiting.delete(room)
       })
     }
   }
@@ -156,8 +153,8 @@ export class QueueCapacity {
   taskEnded(): void {
     this.#ends++
     this.#added = Math.max(this.#added - 1, -this.#pending)
-    const [wake] = this.#waiting
-    if (wake !== undefined && this.#waiting.delete(wake)) wake()
+    const [room] = this.#waiting
+    if (room !== undefined && this.#waiting.delete(room)) room.wake()
   }
 
   async #read(): Promise<void> {

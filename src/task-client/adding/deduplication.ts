@@ -12,16 +12,17 @@
 // *dispatcher* creates the leases, and its clock decides when a task is due.
 import { fromUtf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
-import type { Op, Stat, ZnodeClient } from '../../client/api.ts'
+import type { Op } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
 import { dispatcherTime } from '../../task-model/dispatcher-time.ts'
+import { type KnownTask, readTask } from '../../task-model/known-tasks.ts'
 import { checkNumber, UNLIMITED } from '../../task-model/names.ts'
 import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import { QueueFacts } from '../../task-model/queue-facts.ts'
 import { leaseName, type QueuePaths } from '../../task-model/queue-paths.ts'
 import { withoutFurtherAttempts } from '../../task-model/records/replaced.ts'
-import { encodeRecord, isTerminal, readRecord, type TaskRecord } from '../../task-model/records/task-record.ts'
+import { encodeRecord, isTerminal, type TaskRecord } from '../../task-model/records/task-record.ts'
 import { awaited, dueAt, inTerm } from '../../task-model/task-facts.ts'
 import type { AddOptions, DedupOptions } from '../../task-model/task-types.ts'
 import { cancelledRecord } from '../../task-model/transitions.ts'
@@ -49,9 +50,7 @@ export interface Overlap {
 /** Validates `options.dedup`, or throws BadArguments. `newRecord` validates the key itself. */
 export function checkDedup(options: AddOptions): DedupRule {
   const { mode = 'join', throttle = 0 } = options.dedup as DedupOptions
-  if (!MODES.includes(mode)) {
-    throw new KeeperError('BadArguments', `dedup.mode must be one of ${MODES.join(', ')}`, { path: 'dedup.mode' })
-  }
+  if (!MODES.includes(mode)) throw refuse('dedup.mode', `must be one of ${MODES.join(', ')}`)
   if (mode === 'debounce' && !((options.delay ?? 0) > 0)) {
     throw refuse('dedup.mode', 'debounce needs a delay')
   }
@@ -98,18 +97,6 @@ function dedupChoice(
   return holder.isBlocked || !holder.hasBegun ? 'replace' : 'follow'
 }
 
-interface KeyHolder {
-  readonly id: string
-  readonly record: TaskRecord
-  readonly stat: Stat
-}
-
-async function readTask(client: ZnodeClient, paths: QueuePaths, id: string): Promise<KeyHolder | null> {
-  const node = await readNode(client, paths.record(id))
-  const record = readRecord(node?.data ?? null)
-  return node === null || record === null ? null : { id, record, stat: node.stat }
-}
-
 /**
  * Returns the task that holds the key, or null. `id` is the task that the key's node names. If that
  * task is a `rerun` that was cancelled or expired while it waited for its predecessor, the key
@@ -120,7 +107,7 @@ export async function keyHolder(
   paths: QueuePaths,
   key: string,
   id: string,
-): Promise<KeyHolder | null> {
+): Promise<KnownTask | null> {
   const read = (one: string) => readTask(client, paths, one)
   const named = await read(id)
   if (named === null || named.record.state === 'wait' || named.record.state === 'done') return named
@@ -184,7 +171,8 @@ export async function planKey(
     // This keeps it from cancelling a holder that has started meanwhile.
     const after = blockers.map(({ id }) => id)
     if (after.length === 0) return { ops: [writeKey, cancel], record }
-    return { ops: [writeKey, cancel, ...checksOf(blockers)], record: { ...record, after, onDepFail: holder.onDepFail } }
+    const checks = blockers.map(({ id, stat }): Op => ({ op: 'check', path: paths.record(id), version: stat.version }))
+    return { ops: [writeKey, cancel, ...checks], record: { ...record, after, onDepFail: holder.onDepFail } }
   }
   // The choice is `reject` or `join`. A task with another name cannot be joined.
   if (choice === 'reject' || holder.name !== record.name) {
@@ -264,7 +252,7 @@ async function overtake(
  * Returns the dependencies of the holder that may be unfinished. If the holder has failed or was
  * cancelled, that is all of them, because it may have ended before they did.
  */
-function waitedFor(holder: KeyHolder | null): readonly string[] {
+function waitedFor(holder: KnownTask | null): readonly string[] {
   if (holder === null || holder.record.state === 'done') return []
   return isTerminal(holder.record) ? holder.record.after : awaited(holder.record)
 }
@@ -275,7 +263,7 @@ const cancelled = (record: TaskRecord, newest: string): TaskRecord => cancelledR
 async function runs(
   context: QueueContext,
   paths: QueuePaths,
-  { id, record, stat }: KeyHolder,
+  { id, record, stat }: KnownTask,
   facts: QueueFacts,
 ): Promise<boolean> {
   // Shortcut: a task that is not due cannot be running. This saves one read per worker.
@@ -286,26 +274,8 @@ async function runs(
   return (await facts.leases()).has(leaseName(id, record.attempt))
 }
 
-interface Blocker {
-  readonly id: string
-  readonly path: string
-  readonly version: number
-}
-
-const checksOf = (blockers: readonly Blocker[]): readonly Op[] =>
-  blockers.map(({ path, version }): Op => ({ op: 'check', path, version }))
-
 /** Returns the unfinished tasks that the holder waits for. */
-async function blockersOf(context: QueueContext, paths: QueuePaths, holder: TaskRecord): Promise<Blocker[]> {
-  const after = awaited(holder)
-  const found = await Promise.all(
-    after.map(async (id) => {
-      const path = paths.record(id)
-      const node = await readNode(context.client, path)
-      const record = readRecord(node?.data ?? null)
-      if (node === null || record === null || isTerminal(record)) return null
-      return { id, path, version: node.stat.version }
-    }),
-  )
-  return found.filter((one) => one !== null)
+async function blockersOf({ client }: QueueContext, paths: QueuePaths, holder: TaskRecord): Promise<KnownTask[]> {
+  const found = await Promise.all(awaited(holder).map((id) => readTask(client, paths, id)))
+  return found.flatMap((task) => (task?.record.state === 'wait' ? task : []))
 }

@@ -8,13 +8,13 @@ import type { FileRef } from '../../files/api.ts'
 import { limitConcurrency, TWO_LARGE_FILES, weightOf } from '../../files/limit-concurrency.ts'
 import { useOp } from '../../files/records.ts'
 import type { Upload } from '../../files/upload.ts'
-import { readNode } from '../../task-model/nodes.ts'
+import { readTask } from '../../task-model/known-tasks.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import { QueueFacts } from '../../task-model/queue-facts.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { isSuitable } from '../../task-model/records/capabilities.ts'
 import { limitsStarts } from '../../task-model/records/queue-config.ts'
-import { readRecord, type TaskRecord } from '../../task-model/records/task-record.ts'
+import type { TaskRecord } from '../../task-model/records/task-record.ts'
 import { spareCopy } from '../../task-model/values/file-holders.ts'
 import { filesOf } from '../../task-model/values/file-part.ts'
 import { FileSteps, storeFor, type TransferOptions } from '../../task-model/values/files.ts'
@@ -191,7 +191,6 @@ export class FileSubmitter {
   /** Waits until a task with a head start is safe. If a copy fails, this cancels it, and rejects. */
   #untilSafe({ task, steps }: Adding, refs: readonly FileRef[], prefer: readonly string[]): Promise<void> {
     const context = this.#context
-    const path = this.#paths.record(task.id)
     const stored = new StoredTask(context, this.#paths, task.id)
     const copyInputs = async (signal: AbortSignal): Promise<void> => {
       try {
@@ -209,8 +208,8 @@ export class FileSubmitter {
       // The read that follows finds out why the wait has ended.
       untilEnded: (signal) => stored.result({ signal }).catch(swallow()),
       read: async (client) => {
-        const record = readRecord((await readNode(client, path))?.data ?? null)
-        return record === null ? [] : [{ record, files: filesOf(record.value), canRerun: record.input !== undefined }]
+        const record = (await readTask(client, this.#paths, task.id))?.record
+        return record ? [{ record, files: filesOf(record.value), canRerun: record.input !== undefined }] : []
       },
     })
   }

@@ -4,9 +4,17 @@
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkCallback, checkWait } from '../../recipes/arguments.ts'
-import { checkInteger, checkLabels, checkNumber, checkTaskName, UNLIMITED } from '../../task-model/names.ts'
+import {
+  checkBoolean,
+  checkInteger,
+  checkLabels,
+  checkNumber,
+  checkOneOf,
+  checkTaskName,
+  UNLIMITED,
+} from '../../task-model/names.ts'
 import { checkRetry } from '../../task-model/records/retry-policy.ts'
-import type { OnDepFail, TaskRecord } from '../../task-model/records/task-record.ts'
+import type { TaskRecord } from '../../task-model/records/task-record.ts'
 import { checkId, storedTaskId } from '../../task-model/task-ids.ts'
 import type { AddOptions, DedupOptions } from '../../task-model/task-types.ts'
 import { encodeMeta } from '../../task-model/values/meta.ts'
@@ -159,7 +167,7 @@ export const newRecord = (
   runAt: runAtOf(options),
   expires: checkNumber('expires', options.expires ?? 0, 0, DAYS_3650, NO_DEADLINE),
   after: checkAfter(options.after),
-  onDepFail: checkOnDepFail(options.onDepFail),
+  onDepFail: checkOneOf('onDepFail', options.onDepFail, ['fail', 'run']) ?? 'fail',
   affinity: options.affinity === undefined ? '' : checkTaskName('affinity', options.affinity),
   dedup:
     options.dedup === undefined ? '' : storedTaskId(checkId('dedup.key', (options.dedup as DedupOptions | null)?.key)),
@@ -200,12 +208,5 @@ function checkAfter(after: AddOptions['after']): readonly string[] {
   return [...new Set(after.map(idOf))]
 }
 
-function checkOnDepFail(value: unknown): OnDepFail {
-  if (value === undefined || value === 'fail' || value === 'run') return value ?? 'fail'
-  throw refuse('onDepFail', 'must be fail or run')
-}
-
-export function checkWaitForCopy({ waitForCopy = true }: Pick<AddOptions, 'waitForCopy'>): boolean {
-  if (typeof waitForCopy !== 'boolean') throw refuse('waitForCopy', 'must be true or false')
-  return waitForCopy
-}
+export const checkWaitForCopy = ({ waitForCopy = true }: Pick<AddOptions, 'waitForCopy'>): boolean =>
+  checkBoolean('waitForCopy', waitForCopy)

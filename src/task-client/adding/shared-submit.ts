@@ -1,9 +1,9 @@
 // Adds several tasks with their conditions in one transaction, with the outcomes that
 // `submitGuarded` would give them one after the other. No two may have the same id or key.
-import { hasCode } from '../../base/errors.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
 import { settleOutcome, untilAnswered } from '../../client/retrying/retry.ts'
 import { readNode } from '../../task-model/nodes.ts'
+import { nullOn } from '../../task-model/null-on.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { encodeRecord } from '../../task-model/records/task-record.ts'
@@ -80,11 +80,8 @@ export async function commitShares(
   const sizeOf = (op: Op): number => OP_BYTES + op.path.length + ((op as { data?: Uint8Array }).data?.length ?? 0)
   if (ops.reduce((sum, op) => sum + sizeOf(op), 0) > BYTES_MAX) return false
   const added = shares.filter(({ isNew }) => isNew).map(({ task }) => task)
-  try {
-    return ops.length === 0 || (await commitTasks(client, paths, ops, added)) === null
-  } catch (error) {
-    // A part of the tasks may still fit.
-    if (hasCode(error, 'QuotaExceeded', 'TooLarge')) return false
-    throw error
-  }
+  if (ops.length === 0) return true
+  const isApplied = commitTasks(client, paths, ops, added).then((refusal) => refusal === null)
+  // A part of the tasks may still fit.
+  return (await isApplied.catch(nullOn('QuotaExceeded', 'TooLarge'))) ?? false
 }

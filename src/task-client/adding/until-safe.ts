@@ -7,10 +7,11 @@ import type { FileRef } from '../../files/api.ts'
 import { limitConcurrency } from '../../files/limit-concurrency.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { TaskRecord } from '../../task-model/records/task-record.ts'
+import { StopSignal } from '../../task-model/stop-signal.ts'
 import { spareCopy } from '../../task-model/values/file-holders.ts'
 
 /** For how many results the second copy is requested concurrently. */
-const COPIED_TOGETHER = 32
+export const COPIED_TOGETHER = 32
 
 export interface AddedTask {
   readonly record: Pick<TaskRecord, 'state'>
@@ -33,7 +34,7 @@ const hasOnlyResult = ({ record, canRerun }: AddedTask): boolean => record.state
 
 /** Resolves when all tasks are safe. */
 export async function untilSafe(context: QueueContext, tasks: AddedTasks, signal?: AbortSignal): Promise<void> {
-  const stop = new AbortController()
+  using stop = new StopSignal()
   const read = async (): Promise<readonly AddedTask[]> =>
     stop.signal.aborted ? [] : acrossSessions(context, ({ client }) => tasks.read(client), stop.signal)
   const wait = async (): Promise<void> => {
@@ -49,9 +50,5 @@ export async function untilSafe(context: QueueContext, tasks: AddedTasks, signal
     const copy = (file: FileRef) => limited(() => spareCopy(context, file, { purpose: 'spare result' }))
     await Promise.all(found.filter(hasOnlyResult).flatMap(({ files }) => files.map(copy)))
   }
-  try {
-    await unlessAborted(wait(), signal)
-  } finally {
-    stop.abort()
-  }
+  await unlessAborted(wait(), signal)
 }

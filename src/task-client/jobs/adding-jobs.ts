@@ -30,8 +30,8 @@ export function registerAdding(context: QueueContext, job: AddingJob): void {
   void job.ended.then(() => jobs.delete(job))
 }
 
-const addingHere = (context: QueueContext, paths: QueuePaths): AddingJob[] =>
-  [...scopeOf(context.client).keeper.part(addingJobs)].filter(({ queue }) => queue === paths.name)
+const addingHere = (client: ZnodeClient, paths: QueuePaths): AddingJob[] =>
+  [...scopeOf(client).keeper.part(addingJobs)].filter(({ queue }) => queue === paths.name)
 
 const writerNodes = async (client: ZnodeClient, prefix: string, signal?: AbortSignal): Promise<string[]> =>
   (await childrenOf(client, WRITERS, signal))
@@ -43,13 +43,12 @@ const writerNodes = async (client: ZnodeClient, prefix: string, signal?: AbortSi
  * is then called when this may have changed.
  */
 export async function hasWriter(
-  context: QueueContext,
   client: ZnodeClient,
   paths: QueuePaths,
   job: string,
   watch?: () => void,
 ): Promise<boolean> {
-  const own = addingHere(context, paths).find(({ id }) => id === job)
+  const own = addingHere(client, paths).find(({ id }) => id === job)
   if (own !== undefined) {
     void own.ended.then(watch)
     return true
@@ -63,13 +62,8 @@ export async function hasWriter(
 }
 
 /** Resolves with the size of the collection that a call is adding to the job, or else with 0. */
-export async function announcedSize(
-  context: QueueContext,
-  client: ZnodeClient,
-  paths: QueuePaths,
-  job: string,
-): Promise<number> {
-  const own = addingHere(context, paths).find(({ id }) => id === job)?.inputs.size
+export async function announcedSize(client: ZnodeClient, paths: QueuePaths, job: string): Promise<number> {
+  const own = addingHere(client, paths).find(({ id }) => id === job)?.inputs.size
   if (typeof own === 'number') return own
   const [, size] = fromUtf8((await readNode(client, writerPath(paths.name, job)))?.data ?? EMPTY).split(' ')
   return Number(size) || 0
@@ -77,14 +71,13 @@ export async function announcedSize(
 
 /** Resolves when `hasWriter` is false. */
 export const untilNoWriter = (
-  context: QueueContext,
   client: ZnodeClient,
   paths: QueuePaths,
   job: string,
   signal?: AbortSignal,
 ): Promise<void> =>
   // The callback of `untilTrue` ignores its event.
-  untilTrue(client, async (watch) => !(await hasWriter(context, client, paths, job, watch as () => void)), signal)
+  untilTrue(client, async (watch) => !(await hasWriter(client, paths, job, watch as () => void)), signal)
 
 /**
  * Resolves with null if inputs are known that are not stored yet: those of a collection on any
@@ -92,14 +85,13 @@ export const untilNoWriter = (
  * changes whenever such an iterator yields.
  */
 export async function inputsVersion(
-  context: QueueContext,
+  client: ZnodeClient,
   paths: QueuePaths,
   signal: AbortSignal,
 ): Promise<string | null> {
-  const { client } = context
   for (const path of await writerNodes(client, writerPath(paths.name, ''), signal)) {
     if (fromUtf8((await readNode(client, path, signal))?.data ?? EMPTY).endsWith(SIZED)) return null
   }
-  const own = addingHere(context, paths)
+  const own = addingHere(client, paths)
   return own.every(({ inputs }) => inputs.isIdle) ? own.map(({ id, inputs }) => `${id} ${inputs.count}`).join() : null
 }

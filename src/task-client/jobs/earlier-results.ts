@@ -3,6 +3,7 @@ import { hasCode } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { limitConcurrency, TWO_LARGE_FILES, weightOf } from '../../files/limit-concurrency.ts'
 import { type JobKey, liveHead, type StoredHead } from '../../task-model/job-nodes.ts'
+import { nullOn } from '../../task-model/null-on.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { doneByOf } from '../../task-model/records/job-records.ts'
@@ -79,13 +80,9 @@ export class EarlierResults {
   async #readDone(earlier: JobKey, own: StoredHead): Promise<DoneTask[]> {
     const done = new Map<string, DoneTask>()
     const onEnd = (task: JobTask): unknown => task.record.state === 'done' && done.set(task.id, doneTask(task))
-    try {
-      const { head, record } = await liveHead(this.#context.client, this.#paths, earlier)
-      if (head.name !== own.head.name || !areEqualStoredValues(record.value, own.record.value)) return []
-      await new JobTracker(this.#context, this.#paths, earlier, onEnd).read()
-    } catch (error) {
-      if (!hasCode(error, 'NoNode')) throw error
-    }
+    const stored = await liveHead(this.#context.client, this.#paths, earlier).catch(nullOn('NoNode'))
+    if (stored?.head.name !== own.head.name || !areEqualStoredValues(stored.record.value, own.record.value)) return []
+    await new JobTracker(this.#context, this.#paths, earlier, onEnd).read().catch(nullOn('NoNode'))
     return [...done.values()]
   }
 

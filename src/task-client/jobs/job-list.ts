@@ -4,6 +4,8 @@ import { hasCode } from '../../base/errors.ts'
 import { onAbort } from '../../client/abort.ts'
 import type { WatchNotice } from '../../client/api.ts'
 import { FILES } from '../../files/records.ts'
+import { getOrAdd } from '../../task-model/get-or-add.ts'
+import { inChunks } from '../../task-model/in-chunks.ts'
 import { readHead, taskIds } from '../../task-model/job-nodes.ts'
 import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
@@ -93,9 +95,7 @@ class JobList extends WatchedIndex {
 
   /** Returns the list to which the ids of the job's changed tasks are added. */
   #outdate(entry: Entry): string[] {
-    const ids = this.#outdated.get(entry) ?? []
-    this.#outdated.set(entry, ids)
-    return ids
+    return getOrAdd(this.#outdated, entry, () => [])
   }
 
   async #readPauses(): Promise<void> {
@@ -121,16 +121,14 @@ class JobList extends WatchedIndex {
       else this.#outdate(entry).push(id)
       if (this.#jobs.has(id)) heads.add(id)
     }
-    await inChunks(heads, (id) => this.#load(id))
+    await inChunks([...heads], READ_TOGETHER, (id) => this.#load(id))
     // A job's own id may have the format of an item's.
-    await inChunks(
-      ids.filter((id) => !heads.has(id) && this.#ownerOf(id) === undefined),
-      (id) => this.#load(id),
-    )
+    const others = ids.filter((id) => !heads.has(id) && this.#ownerOf(id) === undefined)
+    await inChunks(others, READ_TOGETHER, (id) => this.#load(id))
     // A job that was just loaded has a new entry, which needs no update.
     const outdated = [...this.#outdated].filter(([entry]) => entry.listed && this.#jobs.get(entry.job.id) === entry)
     this.#outdated.clear()
-    await inChunks(outdated, ([entry, tasks]) => this.#show(entry, entry.tracker.update(client, tasks)))
+    await inChunks(outdated, READ_TOGETHER, ([entry, tasks]) => this.#show(entry, entry.tracker.update(client, tasks)))
   }
 
   #ownerOf(id: string): Entry | undefined {
@@ -166,9 +164,4 @@ class JobList extends WatchedIndex {
       entry.listed = undefined
     }
   }
-}
-
-async function inChunks<T>(all: Iterable<T>, act: (one: T) => Promise<void>): Promise<void> {
-  const left = [...all]
-  while (left.length > 0) await Promise.all(left.splice(-READ_TOGETHER).map(act))
 }

@@ -4,6 +4,7 @@ import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { repeatable } from '../../client/retrying/after-stop.ts'
+import { limitConcurrency } from '../../files/limit-concurrency.ts'
 import { sleep, waitSignal } from '../../recipes/deadline.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
@@ -54,8 +55,8 @@ export class ResultGate implements Gate {
   /** The tasks that the gate has compared, and their items. */
   readonly #compared = new Set<string>()
   #spans: readonly Span[] = []
-  /** The end of the last comparison. They run one after the other. */
-  #last: Promise<unknown> = Promise.resolve()
+  /** Runs the comparisons one after the other. */
+  readonly #inTurn = limitConcurrency(1)
 
   constructor(context: QueueContext, paths: QueuePaths, plan: JobPlan, opening: Opening) {
     this.#context = context
@@ -94,7 +95,7 @@ export class ResultGate implements Gate {
       waits || inputs.size !== null
         ? unlessAborted(step, signal)
         : this.#unlessStalled(step, signal, () => resultsHeldBack(givenId))
-    const confirm = (): Promise<unknown> => until(this.#confirmInTurn())
+    const confirm = (): Promise<unknown> => until(this.#inTurn(() => this.#confirm()))
     // The results would wait for this too, but without a limit.
     if (!waits && this.#opening.decided !== undefined) await until(this.#opening.decided)
     try {
@@ -140,7 +141,7 @@ export class ResultGate implements Gate {
   /** A dependent gets all results, so this also waits for the inputs that are not stored yet. */
   async #confirmAll(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await this.#confirmInTurn()
+      await this.#inTurn(() => this.#confirm())
       if (this.#isOpen || this.#hasSameSource) return
       if (this.#failure !== null) throw this.#failure.error
       const early = AbortSignal.any([signal, this.#verdict.signal])
@@ -153,13 +154,6 @@ export class ResultGate implements Gate {
   get #hasSameSource(): boolean {
     const { sourceJob } = this.#plan.inputs
     return sourceJob !== null && this.#opening.stored.head.call?.source === sourceJob.key.prefix
-  }
-
-  #confirmInTurn(): Promise<void> {
-    const confirmed = this.#last.then(() => this.#confirm())
-    // The caller gets the error.
-    this.#last = confirmed.catch(swallow())
-    return confirmed
   }
 
   async #confirm(): Promise<void> {

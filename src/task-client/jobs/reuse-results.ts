@@ -6,8 +6,6 @@
 import { hasCode } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import type { Op } from '../../client/api.ts'
-import { untilTrue, type Watch } from '../../client/retrying/node-change.ts'
-import { dataOrNull } from '../../client/retrying/nodes.ts'
 import { limitConcurrency, TWO_LARGE_FILES, weightOf } from '../../files/limit-concurrency.ts'
 import { useOp } from '../../files/records.ts'
 import {
@@ -20,6 +18,7 @@ import {
   untilHeadChanges,
 } from '../../task-model/job-nodes.ts'
 import { doneByOf, idOfRange, recordOfReused, SINGLES_MIN } from '../../task-model/records/job-records.ts'
+import { StopSignal } from '../../task-model/stop-signal.ts'
 import { TaskCancelledError } from '../../task-model/task-error.ts'
 import { resultsInRecord, resultsToOutgoing } from '../../task-model/values/batch-values.ts'
 import { decodeItem, type EncodedItem } from '../../task-model/values/item.ts'
@@ -59,10 +58,7 @@ export async function reuseResults(parts: WriterParts, key: JobKey, plan: JobPla
     while (!(await lock.tryAcquire(plan.signal))) {
       const { head, path, version } = await liveHead(client, paths, key)
       if (!head.isReusing) return
-      const isChangedOrFree = async (watch: Watch): Promise<boolean> =>
-        (await client.exists(path, { watch }))?.version !== version ||
-        (await dataOrNull(client, lock.path, { watch })) === null
-      await untilTrue(client, isChangedOrFree, plan.signal)
+      await lock.untilFreeOrChanged(path, version, plan.signal)
     }
     const { head } = await liveHead(client, paths, key)
     if (head.isReusing && head.cancelled !== undefined) throw noJob(plan.givenId)
@@ -82,7 +78,7 @@ class ReuseWriter {
   readonly #plan: JobPlan
   /** A copy, so that the call's own inputs stay unread for the JobWriter. */
   readonly #inputs: JobInputs
-  readonly #stop = new AbortController()
+  readonly #stop: StopSignal
   readonly #signal: AbortSignal
   readonly #earlier: EarlierResults
   readonly #tracker: JobTracker
@@ -95,20 +91,18 @@ class ReuseWriter {
     this.#key = key
     this.#plan = plan
     this.#inputs = plan.inputs.copyToCompare()
-    this.#signal = AbortSignal.any([this.#stop.signal, ...(plan.signal ? [plan.signal] : [])])
+    this.#stop = new StopSignal(plan.signal)
+    this.#signal = this.#stop.signal
     this.#earlier = new EarlierResults(parts.context, parts.paths, this.#signal)
     this.#tracker = new JobTracker(parts.context, parts.paths, key)
     this.#ledger = new JobLedger(parts.paths, key, this.#inputs)
   }
 
   async run(earlier: JobKey): Promise<void> {
-    try {
-      await this.#tracker.read()
-      this.#stopWithJob()
-      await this.#storeAll(await unlessAborted(this.#planTasks(earlier), this.#signal))
-    } finally {
-      this.#stop.abort()
-    }
+    using _ = this.#stop
+    await this.#tracker.read()
+    this.#stopWithJob()
+    await this.#storeAll(await unlessAborted(this.#planTasks(earlier), this.#signal))
   }
 
   /** Ends all transfers and writes with NoNode once the job is cancelled or deleted. */

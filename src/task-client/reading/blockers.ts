@@ -1,3 +1,4 @@
+import { getOrAdd } from '../../task-model/get-or-add.ts'
 import { Line, OrderedGroups } from '../../task-model/ordered-groups.ts'
 import { leaseName } from '../../task-model/queue-paths.ts'
 import { limitsOf, type QueueConfig } from '../../task-model/records/queue-config.ts'
@@ -12,11 +13,8 @@ function count(counts: Map<string, number>, id: string, change: 1 | -1): void {
   else counts.delete(id)
 }
 
-function joinLine(lines: Map<string, Line>, key: string, task: TaskFacts): void {
-  const line = lines.get(key) ?? new Line()
-  line.add(task)
-  lines.set(key, line)
-}
+const joinLine = (lines: Map<string, Line>, key: string, task: TaskFacts): void =>
+  getOrAdd(lines, key, () => new Line()).add(task)
 
 function leaveLine(lines: Map<string, Line>, key: string, { id }: TaskFacts): void {
   const line = lines.get(key)

@@ -9,12 +9,14 @@ import { pinSession } from '../../client/retrying/across-sessions.ts'
 import { untilTrue, type Watch } from '../../client/retrying/node-change.ts'
 import { dataOrNull } from '../../client/retrying/nodes.ts'
 import { scopeOf } from '../../client/scope.ts'
+import { getOrAdd } from '../../task-model/get-or-add.ts'
+import { readTask } from '../../task-model/known-tasks.ts'
 import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import { leasesOf } from '../../task-model/queue-facts.ts'
 import { QueuePaths } from '../../task-model/queue-paths.ts'
 import { hasGroupWith } from '../../task-model/records/group-limits.ts'
-import { readRecord, type TaskRecord } from '../../task-model/records/task-record.ts'
+import type { TaskRecord } from '../../task-model/records/task-record.ts'
 import { noteDue, type ReportContext } from '../../task-model/report-basis.ts'
 import type { TaskFacts } from '../../task-model/task-facts.ts'
 import { failedError } from './failed-error.ts'
@@ -40,8 +42,7 @@ const watchers = (): Map<string, StopWatcher> => new Map()
 /** Notes a wait within the current session, until the result is disposed of. */
 export function watchForStop(context: QueueContext, wait: Wait): Disposable {
   const byQueue = scopeOf(context.client).part(watchers)
-  const watcher = byQueue.get(wait.queue) ?? new StopWatcher(pinSession(context), wait.queue)
-  byQueue.set(wait.queue, watcher)
+  const watcher = getOrAdd(byQueue, wait.queue, () => new StopWatcher(pinSession(context), wait.queue))
   watcher.add(wait)
   return {
     [Symbol.dispose]: () => {
@@ -111,7 +112,7 @@ class StopWatcher {
     const before = await leasesOf(client, paths)
     const blockers = await facts.blockers()
     const leases = new Map([...before, ...(await leasesOf(client, paths))])
-    const records = new Map<TaskFacts, TaskRecord | null>()
+    const records = new Map<TaskFacts, TaskRecord | undefined>()
     for (const [wait, due] of [...this.waits]) {
       noteDue(session, due, now)
       const id = due > now ? undefined : (wait.id ?? blockers.findStopped(leases))
@@ -119,8 +120,7 @@ class StopWatcher {
       const failed = blockers.stopOf(id, leases)
       const next = blockers.nextOf(id)
       if (failed === null || next === undefined) continue
-      if (!records.has(failed))
-        records.set(failed, readRecord((await readNode(client, paths.record(failed.id)))?.data ?? null))
+      if (!records.has(failed)) records.set(failed, (await readTask(client, paths, failed.id))?.record)
       const record = records.get(failed)
       if (record?.state !== 'failed') continue
       const reason = stopReason(blockers, next, failed, record)

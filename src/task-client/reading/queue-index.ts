@@ -5,9 +5,8 @@
 import { unlessAborted } from '../../client/abort.ts'
 import type { WatchNotice } from '../../client/api.ts'
 import { readNode } from '../../task-model/nodes.ts'
+import { QueueFacts } from '../../task-model/queue-facts.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
-import { readConfig } from '../../task-model/records/queue-config.ts'
-import { withStops } from '../../task-model/records/stop-settings.ts'
 import type { ReportContext } from '../../task-model/report-basis.ts'
 import { factsOf, type TaskFacts } from '../../task-model/task-facts.ts'
 import { Blockers } from './blockers.ts'
@@ -88,10 +87,7 @@ class QueueIndex extends WatchedIndex {
 
   /** Reads the limits of the groups. */
   protected override async readFirst(): Promise<void> {
-    const read = (path: string) => readNode(this.context.client, path)
-    const config = await withStops(readConfig((await read(this.paths.root))?.data ?? null), () =>
-      read(this.paths.stops),
-    )
+    const config = await new QueueFacts(this.context, this.paths).config()
     const limits = JSON.stringify([config.eachGroup, config.groups])
     if (limits === this.#limits) return
     this.#limits = limits

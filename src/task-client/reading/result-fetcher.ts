@@ -3,10 +3,9 @@ import { swallow } from '../../base/debug.ts'
 import { warnOnce } from '../../client/known-options.ts'
 import { acrossSessions } from '../../client/retrying/across-sessions.ts'
 import { sleep } from '../../recipes/deadline.ts'
-import { readNode } from '../../task-model/nodes.ts'
+import { type KnownTask, readTask } from '../../task-model/known-tasks.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
-import { readRecord, type TaskRecord } from '../../task-model/records/task-record.ts'
 import { copyResult } from '../../task-model/result-copies.ts'
 import { holdersOf, unreachableFile } from '../../task-model/values/file-holders.ts'
 import { type FilePart, filesOf } from '../../task-model/values/file-part.ts'
@@ -32,11 +31,6 @@ const LINK_WITHIN = 6000
  */
 const PROGRESS_WITHIN = 30_000
 
-interface DoneTask {
-  readonly id: string
-  readonly record: TaskRecord
-}
-
 interface FetcherParts<Task> {
   readonly context: QueueContext
   readonly paths: QueuePaths
@@ -59,7 +53,7 @@ interface FetcherParts<Task> {
  * Fetches the files of results, a few ahead of their reader. A result that no open browser has
  * gives up its place and is skipped or tried again later, so that it blocks no reachable one.
  */
-export class ResultFetcher<Task extends DoneTask> {
+export class ResultFetcher<Task extends Pick<KnownTask, 'id' | 'record'>> {
   /** The tasks whose latest fetch has found no source, each with the missing file. */
   readonly unreachable = new Map<Task, FilePart>()
   readonly #parts: FetcherParts<Task>
@@ -122,9 +116,8 @@ export class ResultFetcher<Task extends DoneTask> {
     const known = asksTree ? await acrossSessions(context, lookUp, signal) : null
     const missing = known ?? (await this.#transfer(task))
     if (missing === undefined) return
-    const node = await acrossSessions(context, ({ client }) => readNode(client, paths.record(id)), signal)
-    const current = readRecord(node?.data ?? null)
-    if (current === null || !equalBytes(current.value.bytes, record.value.bytes)) return onReplaced(task)
+    const current = await acrossSessions(context, ({ client }) => readTask(client, paths, id), signal)
+    if (current === null || !equalBytes(current.record.value.bytes, record.value.bytes)) return onReplaced(task)
     if (onSkipped !== undefined) {
       if (known === null) {
         const holders = await acrossSessions(context, ({ client }) => holdersOf(client, [missing]), signal)

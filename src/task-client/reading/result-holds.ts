@@ -1,11 +1,12 @@
 import { swallow } from '../../base/debug.ts'
-import { hasCode } from '../../base/errors.ts'
+import { inChunks } from '../../task-model/in-chunks.ts'
 import { CHANGED_TOGETHER } from '../../task-model/job-ending.ts'
-import { readNode } from '../../task-model/nodes.ts'
+import { readTask } from '../../task-model/known-tasks.ts'
+import { nullOn } from '../../task-model/null-on.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import { COLLECT_AFTER } from '../../task-model/records/queue-config.ts'
-import { encodeRecord, readRecord } from '../../task-model/records/task-record.ts'
+import { encodeRecord } from '../../task-model/records/task-record.ts'
 import { hasFiles } from '../../task-model/values/value.ts'
 import { type EndedTask, isYielded } from './result-stream.ts'
 
@@ -68,8 +69,7 @@ export class ResultHolds {
     const now = this.#context.clock.now()
     const due = [...this.#holds.values()].filter(({ dueAt }) => dueAt <= now)
     // The next round repeats a renewal that has failed.
-    while (due.length > 0)
-      await Promise.all(due.splice(0, CHANGED_TOGETHER).map((hold) => this.#renew(hold).catch(swallow())))
+    await inChunks(due, CHANGED_TOGETHER, (hold) => this.#renew(hold).catch(swallow()))
     this.#stopTimer = null
     this.#planRound()
   }
@@ -77,19 +77,16 @@ export class ResultHolds {
   async #renew(hold: Hold): Promise<void> {
     const { client, clock, wallTime } = this.#context
     const path = this.#paths.record(hold.id)
-    const node = await readNode(client, path)
-    const record = readRecord(node?.data ?? null)
+    const task = await readTask(client, this.#paths, hold.id)
     const period = Math.max(PERIOD_MIN, clock.now() - hold.since)
-    if (node !== null && record?.state === 'done') {
-      const { ctime, mtime, version } = node.stat
+    if (task?.record.state === 'done') {
+      const { ctime, mtime, version } = task.stat
       const retention = Math.ceil(Math.max(wallTime(), mtime) - ctime + PERIODS * period)
-      try {
-        if (retention > record.retention)
-          await client.setData(path, encodeRecord({ ...record, retention }), { version })
-      } catch (error) {
-        // These refusals last, so the next round would only repeat them.
-        if (!hasCode(error, 'NoAuth', 'QuotaExceeded')) throw error
-      }
+      // These refusals last, so the next round would only repeat them.
+      if (retention > task.record.retention)
+        await client
+          .setData(path, encodeRecord({ ...task.record, retention }), { version })
+          .catch(nullOn('NoAuth', 'QuotaExceeded'))
     }
     hold.dueAt = clock.now() + period
   }

@@ -4,6 +4,7 @@ import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import type { DoneBy, TaskRecord } from '../../task-model/records/task-record.ts'
+import { StopSignal } from '../../task-model/stop-signal.ts'
 import type { TaskHandle } from '../../task-model/task-types.ts'
 import type { FilePart } from '../../task-model/values/file-part.ts'
 import { missingFileMessage } from '../../task-model/values/files.ts'
@@ -125,8 +126,8 @@ async function* onePass<Result extends ItemResult<unknown>>(
   { signal: outer, failsFast = false, ordered = false, takesLate = false, onUnreachable }: StreamOptions,
   yielded: Set<number>,
 ): AsyncGenerator<Result, 'complete' | 'replaced', undefined> {
-  const stop = new AbortController()
-  const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
+  using stop = new StopSignal(outer)
+  const { signal } = stop
   const news = new WakeSignal()
   signal.addEventListener('abort', () => news.wake())
   /**
@@ -177,47 +178,43 @@ async function* onePass<Result extends ItemResult<unknown>>(
     () => finish({}),
     (error: unknown) => finish({ error }),
   )
-  try {
-    for (;;) {
-      if (signal.aborted) {
-        const error = abortError(signal)
-        const [missing] = fetcher.unreachable.values()
-        throw missing === undefined
-          ? error
-          : new KeeperError(error.code, missingFileMessage(missing), { cause: error.cause })
-      }
-      const [next] = ordered ? unread : ready.keys()
-      const read = next && ready.get(next)
-      if (next === undefined || read === undefined) {
-        if (isReplaced) return 'replaced'
-        if (end !== null && unread.size === 0) break
-        if (next !== undefined && needsFetch(next)) fetcher.start(next)
-        await news.wait()
-        continue
-      }
-      ready.delete(next)
-      unread.delete(next)
-      const { id, first, isBatch, by } = next
-      let values: readonly unknown[] = []
-      try {
-        values = isBatch ? (read() as readonly unknown[]) : [read()]
-        failures.delete(id)
-        if (next.handle !== undefined && needsFetch(next)) readHandles.add(next.handle)
-      } catch (error) {
-        if (failsFast) throw error
-        failures.set(id, error)
-      }
-      for (const [at, value] of values.entries()) {
-        if (yielded.has(first + at)) continue
-        yielded.add(first + at)
-        const index = first + at
-        yield (by === undefined ? { index, value } : { index, value, by }) as Result
-      }
+  for (;;) {
+    if (signal.aborted) {
+      const error = abortError(signal)
+      const [missing] = fetcher.unreachable.values()
+      throw missing === undefined
+        ? error
+        : new KeeperError(error.code, missingFileMessage(missing), { cause: error.cause })
     }
-    for (const error of failures.values()) throw error
-    if ('error' in end) throw (end as { readonly error: unknown }).error
-    return 'complete'
-  } finally {
-    stop.abort()
+    const [next] = ordered ? unread : ready.keys()
+    const read = next && ready.get(next)
+    if (next === undefined || read === undefined) {
+      if (isReplaced) return 'replaced'
+      if (end !== null && unread.size === 0) break
+      if (next !== undefined && needsFetch(next)) fetcher.start(next)
+      await news.wait()
+      continue
+    }
+    ready.delete(next)
+    unread.delete(next)
+    const { id, first, isBatch, by } = next
+    let values: readonly unknown[] = []
+    try {
+      values = isBatch ? (read() as readonly unknown[]) : [read()]
+      failures.delete(id)
+      if (next.handle !== undefined && needsFetch(next)) readHandles.add(next.handle)
+    } catch (error) {
+      if (failsFast) throw error
+      failures.set(id, error)
+    }
+    for (const [at, value] of values.entries()) {
+      if (yielded.has(first + at)) continue
+      yielded.add(first + at)
+      const index = first + at
+      yield (by === undefined ? { index, value } : { index, value, by }) as Result
+    }
   }
+  for (const error of failures.values()) throw error
+  if ('error' in end) throw (end as { readonly error: unknown }).error
+  return 'complete'
 }

@@ -1,9 +1,9 @@
 // Lists and reads the znodes of a queue's tasks and leases.
-import type { Stat, ZnodeClient } from '../../client/api.ts'
-import { childrenOf, type NodeData, readNodes } from '../../client/retrying/nodes.ts'
-import { leasesOf } from '../../task-model/queue-facts.ts'
-import { parseLease, type QueuePaths } from '../../task-model/queue-paths.ts'
-import { readRecord, type TaskRecord } from '../../task-model/records/task-record.ts'
+import type { ZnodeClient } from '../../client/api.ts'
+import { childrenOf } from '../../client/retrying/nodes.ts'
+import { type KnownTask, readEach } from '../../task-model/known-tasks.ts'
+import { leasedIds, leasesOf } from '../../task-model/queue-facts.ts'
+import type { QueuePaths } from '../../task-model/queue-paths.ts'
 import type { TaskState } from '../../task-model/task-types.ts'
 import { hasFiles, NO_VALUE } from '../../task-model/values/value.ts'
 
@@ -34,14 +34,8 @@ export async function* idsOf(
     return
   }
   const failed = scopes.includes('failed') ? await childrenOf(client, paths.dead) : []
-  const leases = scopes.includes('running') ? [...(await leasesOf(client, paths)).keys()] : []
-  yield [...new Set([...failed, ...leases.flatMap((lease) => parseLease(lease)?.id ?? [])])]
-}
-
-interface Known {
-  readonly id: string
-  readonly record: TaskRecord
-  readonly stat: Stat
+  const running = scopes.includes('running') ? leasedIds(await leasesOf(client, paths)) : []
+  yield [...new Set([...failed, ...running])]
 }
 
 /**
@@ -53,15 +47,10 @@ export async function readTasks(
   paths: QueuePaths,
   ids: readonly string[],
   signal?: AbortSignal,
-): Promise<readonly Known[]> {
-  const found = new Map<string, Known>()
-  const nodes = ids.map((id) => paths.record(id))
-  const take = (at: number, node: NodeData | null): void => {
-    const id = ids[at] as string
-    const record = readRecord(node?.data ?? null)
-    if (node !== null && record !== null)
-      found.set(id, { id, record: hasFiles(record.value) ? record : { ...record, value: NO_VALUE }, stat: node.stat })
-  }
-  await readNodes(client, nodes, take, signal)
+): Promise<readonly KnownTask[]> {
+  const found = new Map<string, KnownTask>()
+  const take = (id: string, task: KnownTask | null): unknown =>
+    task && found.set(id, hasFiles(task.record.value) ? task : { ...task, record: { ...task.record, value: NO_VALUE } })
+  await readEach(client, paths, ids, take, signal)
   return ids.flatMap((id) => found.get(id) ?? [])
 }

@@ -1,7 +1,7 @@
 import { refuse } from '../../client/arguments.ts'
 import type { WrongNames } from '../../client/known-options.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
-import { checkInteger, checkTaskName } from '../../task-model/names.ts'
+import { checkInteger, checkOneOf, checkTaskName } from '../../task-model/names.ts'
 import type { TaskRecord } from '../../task-model/records/task-record.ts'
 import { checkId } from '../../task-model/task-ids.ts'
 import type { TaskState } from '../../task-model/task-types.ts'
@@ -73,7 +73,7 @@ export const mayMatch = (
 /** Validates a query. Throws BadArguments, which names the invalid option. */
 export function checkQuery(query: TaskQuery): Wanted {
   const { state, name, group, order, limit, signal } = checkWait(query, QUERY)
-  if (order !== undefined && order !== 'added' && order !== 'id') throw refuse('order', 'must be added or id')
+  checkOneOf('order', order, ['added', 'id'])
   const states = new Set<TaskState>(state === undefined ? STATES : [state].flat())
   for (const one of states)
     if (!STATES.includes(one)) throw refuse('state', `must be one or more of ${STATES.join(', ')}`)

@@ -1,3 +1,4 @@
+import { fromUtf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { isLabels, type Labels } from '../names.ts'
 
@@ -88,5 +89,15 @@ export class Fields {
   /** Any JSON value, unchecked; undefined if the field is missing. */
   any(key: string): unknown {
     return this.#of[key]
+  }
+}
+
+/** Parses a znode's data as a JSON object. Returns an empty object if it is anything else. */
+export function parseObject(data: Uint8Array | null): Record<string, unknown> {
+  try {
+    const value: unknown = data === null || data.length === 0 ? null : JSON.parse(fromUtf8(data))
+    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
+  } catch {
+    return {}
   }
 }

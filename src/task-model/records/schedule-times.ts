@@ -1,7 +1,7 @@
 // Calculates the times of schedules, for a page that sets one and for the dispatcher. This file is
 // a lazy chunk of the page, because the cron parser is large.
 import { checkObject, refuse } from '../../client/arguments.ts'
-import { checkNumber } from '../names.ts'
+import { checkNumber, checkOneOf } from '../names.ts'
 import { cronAfter, cronBefore, isZone } from './cron-line.ts'
 import type { Schedule, ScheduleTimes } from './schedule.ts'
 import { encodeRecord, type TaskRecord } from './task-record.ts'
@@ -22,12 +22,6 @@ const TASKS_BYTES_MAX: number = 512 * 1024
  */
 const BACKLOG_MAX = 100_000
 
-const oneOf = <T extends string>(argument: string, value: unknown, allowed: readonly T[]): T => {
-  const found = allowed.find((one) => one === value)
-  if (found === undefined) throw refuse(argument, `must be ${allowed.join(', ').replace(/, (?=[^,]*$)/, ' or ')}`)
-  return found
-}
-
 /**
  * Validates the options and builds a new schedule. Throws BadArguments with the invalid option.
  * `now` is in milliseconds since 1970 on the dispatcher's clock.
@@ -37,11 +31,11 @@ export function newSchedule(
   missed: unknown,
   template: TaskRecord,
   now: number,
-  overlap: unknown = 'allow',
+  overlap?: unknown,
 ): Schedule {
   const rules = {
-    missed: oneOf('missed', missed ?? 'once', ['skip', 'once', 'all']),
-    ...(oneOf('overlap', overlap, ['allow', 'skip']) === 'skip' ? { overlap: 'skip' as const } : {}),
+    missed: checkOneOf('missed', missed ?? undefined, ['skip', 'once', 'all']) ?? 'once',
+    ...(checkOneOf('overlap', overlap, ['allow', 'skip']) === 'skip' ? { overlap: 'skip' as const } : {}),
   }
   if (rules.overlap === 'skip' && rules.missed === 'all') {
     throw refuse('overlap', 'cannot be skip if missed is all, which adds the missed tasks together')

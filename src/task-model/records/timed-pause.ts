@@ -1,20 +1,15 @@
 // A timed pause is stored beside a queue's configuration, as the milliseconds that were left when
 // that node was written. It never sets `paused`, so it cannot end a manual pause.
-import { EMPTY, fromUtf8 } from '../../base/bytes.ts'
 import type { NodeData } from '../../client/retrying/nodes.ts'
 import { inTerm, type TermStart } from '../task-facts.ts'
+import { parseObject } from './fields.ts'
 
 export const PAUSE_MAX: number = 24 * 24 * 3600 * 1000
 
 /** Returns the stored duration from the queue's root node, or 0. */
 export function pausedFor(root: NodeData | null): number {
-  try {
-    const ms: unknown = JSON.parse(fromUtf8(root?.data ?? EMPTY) || '{}').pausedFor
-    return typeof ms === 'number' && ms > 0 ? Math.min(ms, PAUSE_MAX) : 0
-  } catch {
-    // An invalid configuration sets no limits, as in `readConfig`.
-    return 0
-  }
+  const { pausedFor: ms } = parseObject(root?.data ?? null)
+  return typeof ms === 'number' && ms > 0 ? Math.min(ms, PAUSE_MAX) : 0
 }
 
 /** Returns the end of the pause on the clock of this term's dispatcher, or 0 if there is none. */

@@ -1,9 +1,9 @@
-import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { readNodes } from '../../client/retrying/nodes.ts'
 import type { CopyOptions, FileRef } from '../../files/api.ts'
 import { listHolders } from '../../files/holders.ts'
 import { decodeRecord, recordPath } from '../../files/records.ts'
+import { nullOn } from '../null-on.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { FilePart } from './file-part.ts'
 
@@ -45,11 +45,7 @@ export async function unreachableFile(
 
 /** Resolves when a file in this browser has its spare copy, needs none, or can get none now. */
 export async function spareCopy({ files }: QueueContext, file: FileRef, options: CopyOptions): Promise<void> {
-  try {
-    await files?.copy(file, options)
-  } catch (error) {
-    // The file may have been deleted, or a thin client may have another or an older member by now.
-    // Maintenance makes the copy if it is still needed.
-    if (!hasCode(error, 'NoNode', 'QuotaExceeded', 'StorageFailed')) throw error
-  }
+  // The file may have been deleted, or a thin client may have another or an older member by now.
+  // Maintenance makes the copy if it is still needed.
+  await files?.copy(file, options).catch(nullOn('NoNode', 'QuotaExceeded', 'StorageFailed'))
 }

@@ -10,6 +10,7 @@ import { abortError } from '../../client/abort.ts'
 import { scopeOf } from '../../client/scope.ts'
 import type { FileKeeper, FileProgress, KeepOptions, OpenOptions } from '../../files/api.ts'
 import type { QueueContext } from '../queue-context.ts'
+import { StopSignal } from '../stop-signal.ts'
 import { isBlob } from './binary.ts'
 import { type FilePart, fileName, readPart, restoreFile } from './file-part.ts'
 import { isFileKind } from './item.ts'
@@ -160,13 +161,12 @@ async function mapConcurrently<T, R>(
   act: (one: T, at: number, stop: AbortSignal) => Promise<R>,
 ): Promise<readonly R[]> {
   if (signal?.aborted) throw abortError(signal)
-  const stop = new AbortController()
-  const either = signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal])
+  const stop = new StopSignal(signal)
   const failures: unknown[] = []
   const results: R[] = []
   const each = async (one: T, at: number): Promise<void> => {
     try {
-      results[at] = await act(one, at, either)
+      results[at] = await act(one, at, stop.signal)
     } catch (error) {
       failures.push(error)
       stop.abort()
