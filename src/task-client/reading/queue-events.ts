@@ -1,3 +1,4 @@
+import { parentOf } from '../../base/paths.ts'
 import type { Zxid } from '../../base/zxid.ts'
 import { endingOnAbort, unlessAborted } from '../../client/abort.ts'
 import type { WatchNotice } from '../../client/api.ts'
@@ -17,8 +18,8 @@ import { Subscription, type WatchCause } from './queue-view.ts'
  * - `waiting`: the task was added, or waits for another attempt.
  * - `progress`: its handler has reported something.
  * - `done`, `failed`, `cancelled`: it has ended.
- * - `collected`: it was deleted. The id may also be that of a job which the stream has not seen
- *   change, if that has no items, or was stored by 0.9 or older.
+ * - `collected`: it was deleted. The id may also be that of a job which retention has deleted, if
+ *   that had no items, or was stored by 0.9 or older.
  * - `resync`: changes of any task may have been missed.
  *
  * No change is reported twice. Of several changes in quick succession, those between the first and
@@ -61,7 +62,11 @@ async function* events(
 ): AsyncGenerator<QueueEvent, void, undefined> {
   const emitted = new Map<string, Emitted>()
   let buffer: (WatchNotice | 'gap')[] = []
+  let previous: WatchNotice | 'gap' = 'gap'
   const onChange = (change: WatchNotice | 'gap'): boolean => {
+    const isOfJob = isHeadDeletion(change, previous)
+    previous = change
+    if (isOfJob) return false
     if (buffer.push(change) > BUFFER_MAX) buffer = ['gap']
     return true
   }
@@ -143,6 +148,12 @@ async function* events(
       progress: displayPart(progress),
     }
   }
+}
+
+/** A write of the bucket precedes the deletion of a job's head: see `deleteHead`. */
+function isHeadDeletion(change: WatchNotice | 'gap', previous: WatchNotice | 'gap'): boolean {
+  if (change === 'gap' || previous === 'gap' || change.type !== 'NodeDeleted') return false
+  return previous.type === 'NodeDataChanged' && previous.path === parentOf(change.path)
 }
 
 /** What has been emitted for a task: its attempt and state, and the zxid of the last change. */

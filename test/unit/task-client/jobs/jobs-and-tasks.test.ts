@@ -1,6 +1,7 @@
 // A job is stored among the tasks, but users never see it as one.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Job, MapOptions } from '../../../../src/task-client/jobs/job-types.ts'
+import { readHead, type StoredHead, writeHead } from '../../../../src/task-model/job-nodes.ts'
 import { bucketOf, QueuePaths } from '../../../../src/task-model/queue-paths.ts'
 import { type FilePage, FileQueueTabs } from '../../tasks/file-queue-tabs.ts'
 
@@ -72,6 +73,52 @@ test('events name the items of jobs, but no job, however old it is and however i
   expect(await tabs.until(here.queue.jobs())).toEqual([])
   const ofItems = ['old', 'expiring', 'new'].flatMap((job) => [`done ${job}:0`, `collected ${job}:0`])
   expect(seen.sort()).toEqual([...ofItems, 'waiting new:0', 'waiting old', 'done old', 'collected old'].sort())
+})
+
+/** Adds a job without items, and one whose head is stored as in 0.9, so that no bucket reveals it. */
+async function addUnlistedJobs(options: MapOptions): Promise<Job<unknown>[]> {
+  const jobs = [await add([], { ...options, id: 'empty' }), await add([], { ...options, id: 'of-0.9' })]
+  const { client } = here.tab
+  const stored = (await tabs.until(readHead(client, new QueuePaths('q'), 'of-0.9'))) as StoredHead
+  const { hasBuckets: _, ...head } = stored.head
+  await tabs.until(client.multi([writeHead(stored, head)]))
+  return [jobs[0], await tabs.until(here.queue.job('of-0.9'))] as Job<unknown>[]
+}
+
+const DELETIONS = {
+  'job.delete': (jobs: readonly Job<unknown>[]) => tabs.until(Promise.all(jobs.map((job) => job.delete()))),
+  'queue.delete': () => tabs.until(here.queue.delete()),
+}
+
+test.each(Object.entries(DELETIONS))('events name no empty or old job that %s deletes', async (_, remove) => {
+  const jobs = await addUnlistedJobs({ keepFor: 0 })
+  const task = await tabs.until(here.queue.add('read', 1, { id: 'plain' }))
+  await tabs.until(task.cancel())
+  const stop = new AbortController()
+  const seen: unknown[] = []
+  const following = (async () => {
+    for await (const event of here.queue.events({ signal: stop.signal })) seen.push(event)
+  })()
+  await tabs.pass(100)
+  await tabs.until(task.delete())
+  await remove(jobs)
+  await tabs.pass(100)
+  stop.abort()
+  expect(await tabs.until(here.queue.jobs())).toEqual([])
+  await tabs.until(following)
+  expect(seen).toEqual([{ kind: 'collected', id: 'plain' }])
+})
+
+test('a slow consumer gets no event for an empty job that was added and deleted meanwhile', async () => {
+  const events = here.queue.events()
+  const first = events.next()
+  await tabs.pass(100)
+  await tabs.until(here.queue.add('read', 1, { id: 'first' }))
+  await tabs.until(first)
+  await tabs.until((await add([], { id: 'empty' })).delete())
+  await tabs.until(here.queue.add('read', 1, { id: 'second' }))
+  expect((await tabs.until(events.next())).value).toMatchObject({ kind: 'waiting', id: 'second' })
+  await tabs.until(events.return())
 })
 
 test('jobs and watchJobs list the same jobs, also empty ones and those with ids like items', async () => {
