@@ -16,7 +16,9 @@ import { bytesOf } from './group-commit.ts'
 import type { CachedJob } from './job-cache.ts'
 import { mayHaveServerLog, maySpill, RESULT_BYTES } from './result-spill.ts'
 
-/** A batch for the tree ends at this size. Its results then fit a record, at 3 bytes a character. */
+/**
+ * A batch for the tree ends at this size. Its results then fit a record, at 3 bytes a character.
+ */
 const BATCH_BYTES: number = 128 * 1024
 /** The most bytes for the results and the other operations of their transaction. */
 const TRANSACTION_BYTES: number = 768 * 1024
@@ -34,7 +36,9 @@ export function jobForServerLog({ plan, queue }: ActiveRun, range: ItemRange): C
 export const recordBytesOf = (job: CachedJob | null): number | undefined =>
   job === null || job.lackedRoom ? undefined : BATCH_BYTES
 
-/** Returns the results in the form in which they are stored. `usual` is that without a server log. */
+/**
+ * Returns the results in the form in which they are stored. `usual` is that without a server log.
+ */
 export async function placeResults(
   run: ActiveRun,
   job: CachedJob,
@@ -70,7 +74,7 @@ async function hasRoomFor({ files, client, clock }: ActiveRun['queue'], bytes: n
   if (last === undefined || last.added >= MEASURE_AFTER.bytes || clock.now() - last.at >= MEASURE_AFTER.ms) {
     last = { at: clock.now(), hasRoom: areBatchesBelow(client, ASSUMED_QUOTA * TREE_SHARE), added: 0 }
     measurements.set(client, last)
-    // A failed read says nothing about the tree, so the next batch measures again.
+    // A failed read implies nothing about the tree, so the next batch measures again.
     last.hasRoom.catch(() => measurements.delete(client))
   }
   const hasRoom = await last.hasRoom

@@ -1,6 +1,6 @@
 /*
  * Keeps the tasks of a keeper in the order of its calls. The dispatcher runs an ordered group in
- * the order in which its tasks were stored. So every call takes a place in its group's line when it
+ * the order in which its tasks were stored. So every call takes a place in its group's FIFO when it
  * is made, and in an ordered group it keeps that place until its task is stored or the call has
  * failed. Whether the group is ordered is only known later, when the configuration has been read.
  */
@@ -19,8 +19,9 @@ import { Submitter } from './submitter.ts'
 import { type Turn, WriteOrder } from './write-order.ts'
 
 /**
- * The calls that add to a queue between two calls of `queue.delete`. Each period has its own line of
- * the queue, or a slow call would join it behind calls that wait for the deletion, which waits for it.
+ * The calls that add to a queue between two calls of `queue.delete`. Each period has its own FIFO
+ * of the queue, or a slow call would join it behind calls that wait for the deletion, which waits
+ * for it.
  */
 class Period {
   #unfinished = 0
@@ -169,7 +170,7 @@ interface CallTerms {
 /**
  * The position of one `add` call among the others.
  *
- * A call is *held* if its group is ordered. It then leaves the queue's line, so that other groups
+ * A call is *held* if its group is ordered. It then leaves the queue's FIFO, so that other groups
  * do not wait for it. A later call that mentions its id or its key is held too, because it relies
  * on that task being stored first. So is a call that could overtake one that its `after` names.
  */
@@ -184,7 +185,7 @@ export class AddCall {
   #inQueue: Turn | null
   /** The unfinished earlier calls with this call's id or key, or with an id in its `after`. */
   #earlier: readonly AddCall[]
-  /** The unfinished earlier calls in its `after` with which it does not share the queue's line. */
+  /** The unfinished earlier calls in its `after` with which it does not share the queue's FIFO. */
   #slowDependencies: readonly AddCall[]
   /** The unfinished `map` calls in its `after`, and the unfinished changes of its own task. */
   readonly #otherCalls: readonly Promise<unknown>[]
@@ -253,7 +254,7 @@ export class AddCall {
     return isOrdered ? this.#inGroup : null
   }
 
-  /** Returns the call's turn in the queue's line. A slow or held call joins that line only now. */
+  /** Returns the call's turn in the queue's FIFO. A slow or held call joins that FIFO only now. */
   turnInQueue(): Turn {
     this.#inQueue ??= this.#sequence.turns.take(this.#period, this.#terms)
     return this.#inQueue

@@ -121,7 +121,8 @@ export class QueueCapacity {
 
   /**
    * Like `admitTask`, but waits while the queue is full. It calls `onWait` before each wait. The
-   * keeper's `queue.delete` admits a job's head, because it may wait for an `add` that needs the head.
+   * keeper's `queue.delete` admits a job's head, because it may wait for an `add` that needs the
+   * head.
    */
   async untilAdmitted(
     id: string,
@@ -149,7 +150,7 @@ export class QueueCapacity {
     }
   }
 
-  /** Makes room for one task before the next statistics show that an admitted one has ended. */
+  /** Frees capacity for one task before the next statistics show that an admitted one has ended. */
   taskEnded(): void {
     this.#ends++
     this.#added = Math.max(this.#added - 1, -this.#pending)

@@ -29,7 +29,7 @@ export interface GuardedTask {
    * this task joins it. If false, `add` rejects.
    */
   readonly joinsSameId: boolean
-  /** Tells whether a later call with the same key has overtaken this one. */
+  /** Shows whether a later call with the same key has overtaken this one. */
   readonly overlap?: Overlap
   /** The version that the records in `after` must have. Another one counts as a missing record. */
   readonly afterVersion?: number

@@ -1,10 +1,10 @@
 import { abortError } from '../../client/abort.ts'
 import { microtask } from '../../client/microtask.ts'
 
-/** One call's reserved position in a line. */
+/** One call's reserved position in a FIFO. */
 export interface Turn {
   /**
-   * Calls `write` as soon as the earlier calls of the line allow it, and settles with its outcome.
+   * Calls `write` as soon as the earlier calls of the FIFO allow it, and settles with its outcome.
    * Rejects with Aborted if the signal aborts before then.
    */
   write<T>(write: () => Promise<T>, signal?: AbortSignal): Promise<T>
@@ -12,7 +12,7 @@ export interface Turn {
   end(): void
 }
 
-/** Resolves when it is the call's turn. In a group's line, the call keeps the turn until `end`. */
+/** Resolves when it is the call's turn. In a group's FIFO, the call keeps the turn until `end`. */
 export const untilTurn = (turn: Turn, signal?: AbortSignal): Promise<void> => turn.write(async () => {}, signal)
 
 interface Place {
@@ -22,11 +22,11 @@ interface Place {
   readonly isBatched: boolean
 }
 
-/** A group's name stands for its line, and an object for a line of the whole queue. */
-type LineKey = string | object
+/** A group's name stands for its FIFO, and an object for a FIFO of the whole queue. */
+type FifoKey = string | object
 
-interface Line {
-  readonly key: LineKey
+interface Fifo {
+  readonly key: FifoKey
   readonly waiting: Set<Place>
   /** The calls of a group that have had their turn, and have not ended. */
   readonly writing: Set<Place>
@@ -35,30 +35,30 @@ interface Line {
 /**
  * Starts writes in the order of their calls, although some calls must read or validate first.
  *
- * The queue's line is pipelined: a write starts when the earlier ones have been sent, and the
+ * The queue's FIFO is pipelined: a write starts when the earlier ones have been sent, and the
  * ensemble applies them in that order. But a write that must be repeated falls behind. So in the
- * line of a group, a write starts only when the earlier calls have ended. Consecutive batched
+ * FIFO of a group, a write starts only when the earlier calls have ended. Consecutive batched
  * writes still start together, and the Submitter keeps their order.
  */
 export class WriteOrder {
   readonly #flush: () => void
-  readonly #lines = new Map<LineKey, Line>()
-  /** The lines that the next pass examines. A pass is scheduled while there are any. */
-  readonly #changed = new Set<Line>()
+  readonly #fifos = new Map<FifoKey, Fifo>()
+  /** The FIFOs that the next pass examines. A pass is scheduled while there are any. */
+  readonly #changed = new Set<Fifo>()
 
   /** `flush` sends the batched writes. */
   constructor(flush: () => void) {
     this.#flush = flush
   }
 
-  /** Reserves the next position in a line. */
-  take(key: LineKey, { isBatched }: Pick<Place, 'isBatched'>): Turn {
-    const line = this.#lines.get(key) ?? { key, waiting: new Set(), writing: new Set() }
+  /** Reserves the next position in a FIFO. */
+  take(key: FifoKey, { isBatched }: Pick<Place, 'isBatched'>): Turn {
+    const fifo = this.#fifos.get(key) ?? { key, waiting: new Set(), writing: new Set() }
     const place: Place = { go: null, isBatched }
-    this.#lines.set(key, line)
-    line.waiting.add(place)
+    this.#fifos.set(key, fifo)
+    fifo.waiting.add(place)
     const end = (): void => {
-      if (line.waiting.delete(place) || line.writing.delete(place)) this.#passSoon(line)
+      if (fifo.waiting.delete(place) || fifo.writing.delete(place)) this.#passSoon(fifo)
     }
     return {
       write: (write, signal) =>
@@ -73,7 +73,7 @@ export class WriteOrder {
             signal?.removeEventListener('abort', abort)
             write().then(resolve, reject)
           }
-          if (line.waiting.has(place)) this.#passSoon(line)
+          if (fifo.waiting.has(place)) this.#passSoon(fifo)
         }),
       end,
     }
@@ -82,15 +82,15 @@ export class WriteOrder {
   /**
    * Runs the ready writes in a microtask, so that calls that become ready together share a batch.
    */
-  #passSoon(line: Line): void {
+  #passSoon(fifo: Fifo): void {
     if (this.#changed.size === 0) microtask(() => this.#pass())
-    this.#changed.add(line)
+    this.#changed.add(fifo)
   }
 
   #pass(): void {
-    for (const line of this.#changed) {
-      const { key, waiting, writing } = line
-      this.#changed.delete(line)
+    for (const fifo of this.#changed) {
+      const { key, waiting, writing } = fifo
+      this.#changed.delete(fifo)
       for (const place of waiting) {
         const [earlier] = writing
         if (place.go === null || (earlier !== undefined && !(earlier.isBatched && place.isBatched))) break
@@ -100,7 +100,7 @@ export class WriteOrder {
         if (typeof key === 'string') writing.add(place)
         place.go()
       }
-      if (waiting.size + writing.size === 0) this.#lines.delete(key)
+      if (waiting.size + writing.size === 0) this.#fifos.delete(key)
     }
     this.#flush()
   }

@@ -1,4 +1,4 @@
-// Tells the store of a job when to read again. It follows the id, whether or not a job has it.
+// Notifies the store of a job when to read again. It follows the id, whether or not a job has it.
 import type { WatchNotice } from '../../client/api.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'

@@ -66,7 +66,7 @@ class JobList extends WatchedIndex {
     this.#lasting = lasting
   }
 
-  /** Resolves with the jobs, the oldest first, and tells the reading about later changes. */
+  /** Resolves with the jobs, the oldest first, and notifies the reading of later changes. */
   async read(basis: ReportBasis): Promise<readonly ListedJob[]> {
     this.#readings.add(basis)
     onAbort(basis.inUse.signal, () => this.#readings.delete(basis))

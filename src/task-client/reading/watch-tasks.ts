@@ -63,7 +63,7 @@ export function watchReport(
       needsOthers = record?.state === 'wait'
       if (node === null || record === null) throw noTask(id)
       const report = await reportOf(session, paths, storedId, checkIsTask(record), node.stat)
-      // The reason says whether another task has taken the deduplication key.
+      // The reason reports whether another task has taken the deduplication key.
       needsOthers ||= report.reasonCode === 'result-unavailable'
       return { report, run: [node.stat.czxid, record.attempt, record.by, record.state].join() }
     } catch (error) {

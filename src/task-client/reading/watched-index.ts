@@ -40,7 +40,7 @@ export abstract class WatchedIndex {
   protected readonly paths: QueuePaths
   /** It ends when the index is dropped. */
   readonly subscription: Subscription
-  /** Updates run one at a time. `#latest` is the last in line, and `#next` has not begun yet. */
+  /** Updates run one at a time. `#latest` is the last one queued, and `#next` has not begun yet. */
   #latest: Promise<unknown> = Promise.resolve()
   #next: Promise<void> | null = null
   #users = 0

@@ -46,7 +46,9 @@ function changeGroup(
   return limits
 }
 
-/** `eachGroup` inherits nothing, so an `Infinity` or `ordered: false` there only removes a field. */
+/**
+ * `eachGroup` inherits nothing, so an `Infinity` or `ordered: false` there only removes a field.
+ */
 function withoutUnlimited(each: GroupLimits): GroupLimits {
   const inForce = resolveLimits(each)
   const isSet = ([field, value]: [string, unknown]): boolean =>
@@ -56,7 +58,7 @@ function withoutUnlimited(each: GroupLimits): GroupLimits {
 
 /**
  * Returns a configuration as `config()` reports it, in a form that `configure` accepts. An entry
- * with `ordered` tells whether it stops at a failure. `stored` is the queue's data.
+ * with `ordered` shows whether it stops at a failure. `stored` is the queue's data.
  */
 export function shownConfig(config: QueueConfig, stored: Uint8Array | null): QueueConfig {
   const shown = mapGroups(config, (limits, name) => {

@@ -54,7 +54,9 @@ export function failureOf(thrown: unknown): TaskFailure {
   return { ...failure, ...(stack && { stack }), ...(fields && { fields }) }
 }
 
-/** Returns copies of the fields that are JSON, up to `max` characters, or null if there are none. */
+/**
+ * Returns copies of the fields that are JSON, up to `max` characters, or null if there are none.
+ */
 function plainFields(error: object, max: number): Record<string, unknown> | null {
   const fields: [string, unknown][] = []
   let left = max
@@ -93,7 +95,10 @@ export const isFinal = (thrown: unknown): boolean =>
 /** The name of the error for a full temporary folder, which is the device's problem. */
 export const TEMP_FOLDER_FULL = 'TempFolderFull'
 
-/** True if the library had no room for a temporary file, even if the handler wrapped that error. */
+/**
+ * True if the library had no disk space for a temporary file, even if the handler wrapped that
+ * error.
+ */
 export const lacksTempSpace = ({ name, cause, errors = [] }: TaskFailure): boolean =>
   name === TEMP_FOLDER_FULL || (cause !== undefined && lacksTempSpace(cause)) || errors.some(lacksTempSpace)
 

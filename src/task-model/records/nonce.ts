@@ -4,7 +4,7 @@
  */
 import { fnv1a } from '../../recipes/hash.ts'
 
-/** What a record says about the call that has added its task. */
+/** What a record stores about the call that has added its task. */
 export interface CallFields {
   /**
    * A random string of the queue object or job that has added the task. With `call`, it lets a page

@@ -1,4 +1,4 @@
-// A timed pause is stored beside a queue's configuration, as the milliseconds that were left when
+// A timed pause is stored with a queue's configuration, as the milliseconds that were left when
 // that node was written. It never sets `paused`, so it cannot end a manual pause.
 import type { NodeData } from '../../client/retrying/nodes.ts'
 import { inTerm, type TermStart } from '../task-facts.ts'

@@ -9,8 +9,8 @@ import { fromMarkedText, hasFiles, isJsonText, type Value, valueWithFiles } from
 import { toText } from './value-text.ts'
 
 /**
- * Returns the value to fetch in place of a batch's own. If that is one pack, the fetch gives the
- * pack as a Blob. If it is one text, the fetch gives the text. Otherwise it gives the results.
+ * Returns the value to fetch in place of a batch's own. If that is one pack, the fetch returns the
+ * pack as a Blob. If it is one text, the fetch returns the text. Otherwise it returns the results.
  */
 export function undecoded(value: Value): Value {
   const [part, other] = filesOf(value)

@@ -1,4 +1,4 @@
-// How a guest tells the serving page that its code or a setup has failed to load.
+// How a guest reports to the serving page that its code or a setup has failed to load.
 import { isInstance } from '../../task-model/records/failure.ts'
 import { SetupError, UnfitError, unfitOf } from '../unfit-error.ts'
 
