@@ -7,7 +7,7 @@ import {
   countExemptions,
   type Rules,
   summarize,
-  summarizeStops,
+  summarizeFirstWrites,
   type Violations,
 } from '../integration/day/checks.ts'
 import type { Answer, Entry } from '../integration/day/page.ts'
@@ -190,8 +190,25 @@ describe('a wait', () => {
 
   test("for the shown tab's first write is measured only beside a stopped tab", () => {
     const beside = [note(19_000, 'stopped', 'b'), note(30_000, 'continued', 'b')]
-    expect(summarizeStops([...away(), ...beside], 1).at(-1)).toMatch(/2990 ms \(1 returns/)
-    expect(summarizeStops(away(), 1).at(-1)).toMatch(/\(0 returns/)
+    expect(summarizeFirstWrites([...away(), ...beside], [])[0]).toMatch(/: 1, median 2990 ms, slowest 2990 ms/)
+    expect(summarizeFirstWrites(away(), [])[0]).toMatch(/: none$/)
+  })
+
+  test('for the first write after an idle stretch includes a refused attempt, and counts once', () => {
+    const entries = [
+      ...away(),
+      note(19_000, 'stopped', 'b'),
+      note(60_000, 'continued', 'b'),
+      ...call('count', 40_050, 40_060, { isTimed: false, watched: 0 }, 'hidden'),
+      ...call('count', 40_100, 41_000, EXPIRED),
+      ...call('count', 42_000, 43_600),
+      ...call('count', 50_000, 50_020),
+    ]
+    expect(summarizeFirstWrites(entries, [40_000, 49_900])).toEqual([
+      'first writes beside a stopped tab: 3, median 2990 ms, slowest 3500 ms (00:00:40.100 a)',
+      'of these, after the 2 idle stretches: 2, median 3500 ms, slowest 3500 ms (00:00:40.100 a)',
+    ])
+    expect(summarizeFirstWrites(entries, [19_000])[0]).toMatch(/: 1, /)
   })
 
   test("for a running page's lock does not make a call slow", () => {

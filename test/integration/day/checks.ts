@@ -221,23 +221,49 @@ export function summarizeStops(entries: readonly Entry[], switches: number): str
   const returns = (kind: string): number => stops.filter((one) => one.kind === kind && one.to < Infinity).length
   const notes = (text: RegExp): Entry[] => pages.flatMap((page) => page.notes(text))
   const opens = answersIn(entries).filter(({ name, isTimed }) => name === 'open' && isTimed)
-  // A tab that is closed while it is stopped records no end of its stop, but that it is left.
-  const spans = pages.flatMap((page) =>
-    page.absences
-      .filter((one) => stops.includes(one))
-      .map(({ from, to }) => ({ from, to: to < Infinity ? to : page.lastAt })),
-  )
-  const firstWrites = pages
-    .flatMap((page) => page.firstWritesWhenShown())
-    .filter(({ at }) => spans.some(({ from, to }) => from < at && at < to))
-    .map(({ at, since }) => Math.round(at - since))
-    .sort((a, b) => a - b)
   return [
     `returns from a stop: ${returns('stopped')} with company, ${returns('stopped alone')} alone, ${returns('stopped as the only page')} as the only page`,
     `${notes(/^busy while hidden$/).length} blocks of a hidden page`,
     `${pages.flatMap(({ waits }) => waits).length} waits for a stopped tab in ${switches} switches`,
     `${opens.filter(({ at, since }) => at - since <= 3000).length} of ${opens.length} new pages had written their session within 3 s`,
-    `beside a stopped tab, the shown tab's first write took a median of ${firstWrites[firstWrites.length >> 1] ?? '?'} ms (${firstWrites.length} returns)`,
+  ]
+}
+
+/**
+ * Describes how long the visible page's first write took while another tab was stopped: after a
+ * return to a stopped page, and after the idle stretches, which ended at the times `idleEnds`.
+ */
+export function summarizeFirstWrites(entries: readonly Entry[], idleEnds: readonly number[]): string[] {
+  const pages = historiesOf(entries)
+  // A tab that is closed while it is stopped records no end of its stop, but that it is left.
+  const stops = pages.flatMap(({ absences, lastAt }) =>
+    absences
+      .filter(({ kind }) => kind.startsWith('stopped'))
+      .map(({ from, to }) => ({ from, to: to < Infinity ? to : lastAt })),
+  )
+  const increments = answersIn(entries)
+    .filter(({ name, watched }) => name === 'count' && watched > 0)
+    .sort((a, b) => a.since - b.since)
+  const afterIdle = idleEnds.flatMap((end) => {
+    const first = increments.find(({ since }) => since >= end)
+    return (first && pages.find(({ page }) => page === first.page)?.firstWriteFrom(first.since)) ?? []
+  })
+  const isAfterIdle = (write: Entry): boolean =>
+    afterIdle.some(({ page, at }) => page === write.page && at === write.at)
+  const others = pages.flatMap((page) => page.firstWritesWhenShown()).filter((write) => !isAfterIdle(write))
+  const describe = (writes: readonly (Entry & Answer)[]): string => {
+    const sorted = writes
+      .filter(({ at }) => stops.some(({ from, to }) => from < at && at < to))
+      .sort((a, b) => a.at - a.since - (b.at - b.since))
+    const median = sorted[sorted.length >> 1]
+    const slowest = sorted.at(-1)
+    if (median === undefined || slowest === undefined) return 'none'
+    const took = ({ at, since }: Entry & Answer): string => `${Math.round(at - since)} ms`
+    return `${sorted.length}, median ${took(median)}, slowest ${took(slowest)} (${timeOf(slowest.since)} ${slowest.page})`
+  }
+  return [
+    `first writes beside a stopped tab: ${describe([...others, ...afterIdle])}`,
+    `of these, after the ${idleEnds.length} idle stretches: ${describe(afterIdle)}`,
   ]
 }
 

@@ -5,12 +5,14 @@ import { build } from 'rolldown'
 
 const LIB = fileURLToPath(new URL('../../../lib', import.meta.url))
 
-/** Copies the built library to `lib` in this folder, and adds `lock-hook.js`, which uses it. */
-export async function copyLibrary(folder: string): Promise<void> {
-  cpSync(LIB, join(folder, 'lib'), { recursive: true })
+/** Copies a built library to `lib` in `folder`, and adds `lock-hook.js`, which uses it. */
+export async function copyLibrary(folder: string, lib = LIB): Promise<void> {
+  cpSync(lib, join(folder, 'lib'), { recursive: true })
   const resolveId = (id: string, importer: string | undefined) => {
-    if (id.endsWith('/src/react/index.ts')) return join(LIB, 'react.js')
-    const isLibrary = id === './index.js' && importer?.startsWith(LIB)
+    if (id.endsWith('/src/react/index.ts')) return join(lib, 'react.js')
+    // Another build may have a React of its own beside it, and hooks fail with two copies.
+    if (id === 'react') return fileURLToPath(import.meta.resolve('react'))
+    const isLibrary = id === './index.js' && importer?.startsWith(lib)
     return isLibrary ? { id: './lib/index.js', external: true } : null
   }
   await build({

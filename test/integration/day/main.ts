@@ -1,5 +1,5 @@
 // `npm run test:day -- [--seeds A-B] [--actions N] [--vote tabs,server] [--engine firefox|webkit]
-// [--no-webrtc] [--session-timeout MS] [--stop]`
+// [--no-webrtc] [--session-timeout MS] [--stop] [--idle SHARE] [--lib FOLDER]`
 // A black-box test of everyday browsing, in which every error is a failure: see docs/testing.md.
 //
 // Browsers impose these limits, which docs/reference/tabs.md lists too:
@@ -12,9 +12,9 @@
 //   There, a blocked page counts as stopped. In WebKit, hidden tabs that need its vote wait for it,
 //   and may lose their holds and sessions.
 // - A blocked page cannot accept new links, so the user opens or reloads no tab during a block.
-import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { SignalServer } from '../../../src/node/signal/server.ts'
@@ -33,6 +33,7 @@ import {
   inputsOf,
   type Rules,
   summarize,
+  summarizeFirstWrites,
   summarizeLocks,
   summarizeStops,
   timeOf,
@@ -57,11 +58,15 @@ const { values } = parseArgs({
     'no-webrtc': { type: 'boolean', default: false },
     'session-timeout': { type: 'string', default: '10000' },
     stop: { type: 'boolean', default: false },
+    idle: { type: 'string', default: '0.15' },
+    lib: { type: 'string' },
   },
 })
 const [from = Number.NaN, to = from] = values.seeds.split('-').map(Number)
 const actions = Number(values.actions)
 const sessionTimeout = Number(values['session-timeout'])
+const idleShare = Number(values.idle)
+const lib = values.lib && resolve(values.lib)
 const votes = values.vote.split(',')
 const engine = ENGINES.find(({ name }) => values.engine !== 'chromium' && name.toLowerCase().startsWith(values.engine))
 
@@ -74,6 +79,8 @@ if (!(actions > 0 && sessionTimeout > 0)) refuse('--actions and --session-timeou
 if (!votes.every((vote) => vote === 'tabs' || vote === 'server')) refuse('--vote takes some of tabs,server.')
 if (!['chromium', 'firefox', 'webkit'].includes(values.engine)) refuse('--engine takes chromium, firefox or webkit.')
 if (values.stop && values.engine === 'firefox') refuse('--stop needs Chromium or WebKit.')
+if (!(idleShare >= 0 && idleShare <= 1)) refuse('--idle takes a share from 0 to 1.')
+if (lib !== undefined && !existsSync(join(lib, 'index.js'))) refuse('--lib takes the lib folder of a built package.')
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
 
@@ -133,6 +140,7 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   const group = server && { signaling: [`ws://127.0.0.1:${server.address.port}`] }
   const site = await serveSite(join(folder, 'site'), {
     hasWebRtc: !values['no-webrtc'],
+    lib,
     options: { ensemble: 'day', sessionTimeout, ...group },
     linksNeedMainThread: server !== null || values.engine === 'webkit',
   })
@@ -144,6 +152,7 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
     const habits = {
       hiddenTabs: values.stop ? 'stopped' : 'frozen',
       sessionTimeout,
+      idleShare,
     } as const
     const rules = {
       sessionTimeout,
@@ -158,7 +167,9 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
     const violations = { ...checkPages(entries, rules), ...checkRates(entries, rules, user.switches), ...ending }
     const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
     console.log(`seed ${seed}, vote at the ${vote}: ${broken.length === 0 ? 'passed' : `FAILED, see \`sort ${file}\``}`)
-    const stops = values.stop ? summarizeStops(entries, user.switches) : []
+    const stops = values.stop
+      ? [...summarizeStops(entries, user.switches), ...summarizeFirstWrites(entries, user.idleEnds)]
+      : []
     const excused = countExemptions(entries, rules).map(([name, count]) => `excused: ${count} ${name}`)
     for (const line of [...summarize(entries), ...summarizeLocks(entries), ...stops, ...excused])
       console.log(`  ${line}`)
@@ -173,7 +184,7 @@ async function runDay(seed: number, vote: string): Promise<boolean> {
   }
 }
 
-await buildPackage()
+if (lib === undefined) await buildPackage()
 mkdirSync('out', { recursive: true })
 const results: boolean[] = []
 for (let seed = from; seed <= to; seed++) for (const vote of votes) results.push(await runDay(seed, vote))

@@ -97,11 +97,13 @@ export class PageHistory {
   firstWritesWhenShown(): Call[] {
     return this.absences
       .filter(({ kind }) => kind.startsWith('stopped'))
-      .flatMap((absence) => {
-        const shownAt = this.#shownAfter(absence)
-        const first = this.writes.find(({ since }) => since > shownAt)
-        return first?.isTimed && this.runsUntil(shownAt, first.at) === first.at ? [{ ...first, since: shownAt }] : []
-      })
+      .flatMap((absence) => this.firstWriteFrom(this.#shownAfter(absence)) ?? [])
+  }
+
+  /** Returns the first successful increment, timed from `from`, if the user has waited for it. */
+  firstWriteFrom(from: number): Call | null {
+    const first = this.writes.find(({ since }) => since >= from)
+    return first?.isTimed && this.runsUntil(from, first.at) === first.at ? { ...first, since: from } : null
   }
 
   exemptionOf(loss: Loss, sessionTimeout: number): Exemption | null {

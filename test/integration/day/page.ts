@@ -85,6 +85,8 @@ export function application({ library, options, linksNeedMainThread }: Settings)
   let onAdvice = (): void => undefined
   let isAdvised = false
   let isLeading = false
+  /** True while the page starts no rounds by itself. */
+  let isResting = false
   /** From when on the hidden page certainly knows of a link to another tab. */
   let knowsLinkAt = Number.POSITIVE_INFINITY
   const pending = new Set<Promise<unknown>>()
@@ -305,6 +307,7 @@ export function application({ library, options, linksNeedMainThread }: Settings)
 
   /** Makes one call of each kind, and resolves when all have settled. */
   function round(): Promise<unknown> {
+    isResting = false
     const calls = opened.then((keeper) =>
       Promise.all([
         call('read', '', () => keeper.cell('cell').get()),
@@ -316,7 +319,10 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     return track(calls)
   }
 
-  const count = (): Promise<unknown> => opened.then((keeper) => call('count', page, () => keeper.counter(page).add(1)))
+  function count(): Promise<unknown> {
+    isResting = false
+    return opened.then((keeper) => call('count', page, () => keeper.counter(page).add(1)))
+  }
 
   /** Resolves with whether the replica has a link, and with false if it does not answer promptly. */
   function isLinked(): Promise<boolean> {
@@ -345,7 +351,7 @@ export function application({ library, options, linksNeedMainThread }: Settings)
   const opened = open()
   let isEvening = false
   void (async () => {
-    for (; !isEvening; await sleep(document.hidden ? 3000 : 700)) await round()
+    for (; !isEvening; await sleep(document.hidden ? 3000 : 700)) if (!isResting) await round()
   })()
 
   return {
@@ -357,6 +363,12 @@ export function application({ library, options, linksNeedMainThread }: Settings)
     write: count,
     writeUntilAdvised: () => untilAdvised(count()),
     readUntilAdvised: (ms: number) => untilAdvised(sleep(ms)),
+    /** Starts no more rounds until the page is shown, wakes or is used. */
+    rest(): void {
+      isResting = true
+    },
+    /** Resolves with the zxid of the last entry in the replica's log. It sends nothing to a peer. */
+    lastZxid: async (): Promise<string> => (await (await opened).inspect()).zxid.last,
     compete: async (): Promise<void> => compete(await opened),
     async untilUnlinked(): Promise<void> {
       // A page whose vote is at a server is never alone, and keeps its link to the witness.

@@ -16,12 +16,14 @@ const STAY_OUT_OF_CACHE = `if (navigator.userAgent.includes('Firefox/'))
 
 export interface SiteOptions extends Omit<Settings, 'library'> {
   readonly hasWebRtc: boolean
+  /** The absolute path of the `lib` folder of another build. */
+  readonly lib: string | undefined
 }
 
 /** Serves `index.html`, which runs the application, and `elsewhere.html`, which has no keeper. */
 export async function serveSite(folder: string, options: SiteOptions): Promise<Site> {
-  const { hasWebRtc, ...rest } = options
-  await copyLibrary(folder)
+  const { hasWebRtc, lib, ...rest } = options
+  await copyLibrary(folder, lib)
   const settings: Settings = { ...rest, library: './lib/index.js' }
   const script = [
     SWITCH_ON,

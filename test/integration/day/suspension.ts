@@ -40,6 +40,12 @@ export class Suspension {
     this.#stopping = sleep(ms, null, { signal }).then(stop, () => false)
   }
 
+  /** Stops the hidden tab, and resolves when its process no longer runs. */
+  async stop(): Promise<void> {
+    this.stopAfter(0)
+    await this.#stopping
+  }
+
   /** Shows the tab. If it is stopped, that event is waiting when its process continues. */
   async show(): Promise<void> {
     if (!(await this.#cancel())) return this.#tab.show?.()

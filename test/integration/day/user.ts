@@ -15,6 +15,18 @@ const STOP_AFTER_MS = [0, 100, 2000]
 /** After this many milliseconds, a hidden page knows that it has a link to the visible one. */
 const LINKED_MS = 1500
 
+/**
+ * The shortest and the longest idle stretch, in milliseconds. An ensemble slows its heartbeat after
+ * about two idle seconds, and the range covers every phase of the slow heartbeat.
+ */
+const IDLE_MS = [3000, 5500] as const
+/**
+ * When the log is checked during an idle stretch, in milliseconds from its start. Late writes of
+ * the last calls are noticed quickly. After that, only the end is checked, so that no probe wakes
+ * a replica during the slow heartbeat.
+ */
+const IDLE_CHECKS_MS = [200, 500, 900, 1300, 1700]
+
 /** What the browser does to hidden tabs. */
 export type HiddenTabs = 'frozen' | 'stopped'
 
@@ -22,6 +34,8 @@ export interface Habits {
   readonly hiddenTabs: HiddenTabs
   /** In milliseconds. */
   readonly sessionTimeout: number
+  /** The share of the actions that are idle stretches, from 0 to 1, if hidden tabs are stopped. */
+  readonly idleShare: number
 }
 
 /** Each action is drawn from a deck of these cards, so that a short day has all of them too. */
@@ -42,7 +56,9 @@ const DECK = {
  * session timeout. They take long, so only one of them is added to each later deck.
  */
 const SCENES = ['putAway', 'returnLate', 'blockHidden'] as const
-type Action = keyof typeof DECK | (typeof SCENES)[number]
+/** The scenes in which tabs are stopped after an idle stretch. They take turns. */
+const IDLE_SCENES = ['idleElsewhere', 'idleThenSwitch', 'idleThenWrite', 'idleBesideStopped'] as const
+type Action = keyof typeof DECK | (typeof SCENES)[number] | (typeof IDLE_SCENES)[number]
 
 export const TAKE_ENTRIES = `Object.entries(localStorage).filter(([key]) => key.startsWith('day '))
   .map((entry) => (localStorage.removeItem(entry[0]), entry))`
@@ -63,6 +79,8 @@ export class User {
   readonly entries = new Map<string, Entry>()
   /** How often the visible tab has changed. */
   switches = 0
+  /** When each idle stretch has ended. */
+  readonly idleEnds: number[] = []
   readonly #habits: Habits
   readonly #browser: Browser
   readonly #url: string
@@ -79,7 +97,7 @@ export class User {
 
   constructor(browser: Browser, url: string, seed: number, habits: Habits, log: (line: string) => void) {
     this.#habits = habits
-    this.#firstActions = this.#stopsTabs ? [...SCENES] : []
+    this.#firstActions = this.#stopsTabs ? [...SCENES, IDLE_SCENES[0]] : []
     this.#browser = browser
     this.#url = url
     this.#random = new Random(seed, 'day')
@@ -198,6 +216,10 @@ export class User {
     putAway: () => this.#putAway(),
     returnLate: () => this.#returnLate(),
     blockHidden: () => this.#blockHidden(),
+    idleElsewhere: () => this.#idleElsewhere(),
+    idleThenSwitch: () => this.#idleThenSwitch(),
+    idleThenWrite: () => this.#idleThenWrite(),
+    idleBesideStopped: () => this.#idleBesideStopped(),
   }
 
   /** Closes all other tabs, and spends a long time on another site. */
@@ -237,6 +259,92 @@ export class User {
     this.#stopSoon(busy)
   }
 
+  /**
+   * Reads another site while all tabs are idle, and then shows a tab other than the last one. No
+   * page was visible that could take over, so the leader is usually stopped without any warning.
+   */
+  async #idleElsewhere(): Promise<void> {
+    const next = await this.#runAllTabs()
+    await this.#visible.suspension?.prepare()
+    const otherSite = await this.#browser.tab()
+    await otherSite.show?.()
+    await this.#idle(sleep)
+    const isNextStopped = this.#random.is(0.5)
+    await this.#stopNow(this.#tabs.filter((tab) => tab !== next || isNextStopped))
+    await this.#switchAfterIdle(next)
+    await otherSite.close()
+    await this.#write()
+  }
+
+  /** Switches tabs while all of them are idle. The hidden ones are stopped immediately. */
+  async #idleThenSwitch(): Promise<void> {
+    const next = await this.#runAllTabs()
+    await this.#visible.suspension?.prepare()
+    await this.#idle((ms) => this.#read(ms))
+    await this.#switchAfterIdle(next)
+    await this.#stopNow(this.#hidden)
+    await this.#write()
+  }
+
+  /** Writes in the visible page after the hidden ones were stopped while all were idle. */
+  async #idleThenWrite(): Promise<void> {
+    await this.#runAllTabs()
+    await this.#idle((ms) => this.#read(ms))
+    await this.#stopNow(this.#hidden)
+    await this.#write()
+  }
+
+  /** Leaves the only running page idle, and returns to a stopped one. */
+  async #idleBesideStopped(): Promise<void> {
+    const next = await this.#switchWithoutStop()
+    const idle = this.#visible
+    await this.#stopNow([next])
+    await this.#write()
+    await idle.suspension?.prepare()
+    await this.#idle((ms) => this.#read(ms))
+    await this.#switchAfterIdle(next)
+    await this.#stopNow([idle])
+    await this.#write()
+  }
+
+  /** Looks at each tab, and keeps all running. Resolves with a hidden one that has a keeper. */
+  async #runAllTabs(): Promise<OpenTab> {
+    const covered = await this.#switchWithoutStop()
+    this.#keptRunning = this.#tabs
+    if (this.#tabs.length > 2) for (const tab of this.#tabs) await this.#bringToFront(tab)
+    await this.#write()
+    return covered
+  }
+
+  /** Resolves when the log has not grown for an idle stretch, which each write restarts. */
+  async #idle(wait: (ms: number) => Promise<unknown>): Promise<void> {
+    const ms = this.#random.int(...IDLE_MS)
+    const isIdle = async (): Promise<boolean> => {
+      for (const { tab } of new Set([...this.#keptRunning, this.#visible])) await tab.run('window.day?.rest()')
+      const zxid = await this.run('day.lastZxid()')
+      const began = Date.now()
+      for (const after of [...IDLE_CHECKS_MS, ms]) {
+        await wait(Math.max(0, began + after - Date.now()))
+        if ((await this.run('day.lastZxid()')) !== zxid) return false
+      }
+      return true
+    }
+    while (!(await isIdle())) this.#log('is not idle yet')
+    this.#log(`was idle for ${ms} ms`)
+    this.idleEnds.push(Date.now())
+    this.#keptRunning = []
+  }
+
+  /** Unlike `#show`, this leaves the covered page alone, which may be stopped already. */
+  async #switchAfterIdle(shown: OpenTab): Promise<void> {
+    this.#putLast(shown)
+    await this.#bringToFront(shown)
+  }
+
+  async #stopNow(tabs: readonly OpenTab[]): Promise<void> {
+    await Promise.all(tabs.map(({ suspension }) => suspension?.stop()))
+  }
+
   /** Shows another page, and resolves with the covered tab, still running, once both have written. */
   async #switchWithoutStop(): Promise<OpenTab> {
     const covered = this.#visible
@@ -255,6 +363,8 @@ export class User {
   }
 
   #draw(): Action {
+    const idleScene = IDLE_SCENES[this.idleEnds.length % IDLE_SCENES.length] as Action
+    if (this.#stopsTabs && this.#isPossible(idleScene) && this.#random.is(this.#habits.idleShare)) return idleScene
     if (!this.#cards.some(this.#isPossible)) {
       this.#cards = Object.entries(DECK).flatMap(([action, count]) => Array(count).fill(action))
       // Without these, the number of tabs would stay near its maximum.
@@ -271,7 +381,7 @@ export class User {
     if (action === 'open' || action === 'duplicate') return this.#tabs.length < TABS_MAX
     if (action === 'switch' || action === 'closeOther') return this.#tabs.length > 1
     if (action === 'back') return history.length > 1
-    return !['block', ...SCENES].includes(action) || history.at(-1) === 'index'
+    return !['block', ...SCENES, ...IDLE_SCENES].includes(action) || history.at(-1) === 'index'
   }
 
   async #goto(file: OpenTab['history'][number], hash = ''): Promise<void> {
@@ -284,16 +394,20 @@ export class User {
   }
 
   async #show(shown: OpenTab): Promise<void> {
-    this.#log(`shows ${shown.name}`)
     const covered = this.#tabs.at(-1) === shown ? undefined : this.#tabs.at(-1)
     if (this.#tabs.includes(shown)) await covered?.suspension?.prepare()
-    this.#tabs = [...this.#tabs.filter((tab) => tab !== shown), shown]
-    this.switches += 1
+    this.#putLast(shown)
     if (shown.freezesIn === 'frozen') await shown.tab.setLifecycle?.('active')
     // Some tabs never freeze, like one that plays music.
     shown.freezesIn = this.#random.pick([0, 0, 1, 3, Number.POSITIVE_INFINITY])
     await this.#bringToFront(shown)
     if (covered !== undefined) this.#stopSoon(covered)
+  }
+
+  #putLast(shown: OpenTab): void {
+    this.#log(`shows ${shown.name}`)
+    this.#tabs = [...this.#tabs.filter((tab) => tab !== shown), shown]
+    this.switches += 1
   }
 
   async #bringToFront({ tab, suspension }: OpenTab): Promise<void> {
