@@ -153,6 +153,18 @@ export class User {
     if ((await this.run('window.day?.writeUntilAdvised()')) === 'advised') await this.#followNotice()
   }
 
+  /** The user keeps reading meanwhile, because the write may wait until she follows a notice. */
+  async #writeInHidden({ tab }: OpenTab): Promise<void> {
+    let isPending = true
+    const written = tab.run('day.write()').finally(() => {
+      isPending = false
+    })
+    const read = async (): Promise<void> => {
+      while (isPending) await this.#read(50)
+    }
+    await Promise.all([written, read()])
+  }
+
   async #read(ms: number): Promise<void> {
     const time = sleep(ms)
     if ((await this.run(`window.day?.readUntilAdvised(${ms})`)) === 'advised') await this.#followNotice()
@@ -254,7 +266,7 @@ export class User {
     // The user may follow a notice meanwhile, after which the other hidden tabs are stopped.
     this.#keptRunning = [busy]
     await Promise.all([busy.tab.run(`day.block(${this.#longAway})`), this.#read(this.#longAway)])
-    await busy.tab.run('day.write()')
+    await this.#writeInHidden(busy)
     this.#keptRunning = []
     this.#stopSoon(busy)
   }
@@ -353,7 +365,7 @@ export class User {
     await (this.#tabs.length === 1 ? this.open() : this.#show(this.#random.pick(this.#hidden)))
     if (this.#visible.history.at(-1) !== 'index') await this.#goto('index')
     await this.#write()
-    await covered.tab.run('day.write()')
+    await this.#writeInHidden(covered)
     this.#keptRunning = []
     return covered
   }
