@@ -10,6 +10,14 @@ import { microtask } from './microtask.ts'
 const FIRST = 50
 const LONGEST = 2000
 
+/**
+ * How long a client without a session waits for a handshake at most, in milliseconds, unless its
+ * session timeout is longer. After a restart, all clients of a server wait in its accept queue.
+ * One that gives up queues again at the end, and the server still works through the connection
+ * that it has left. If all do so, none gets in.
+ */
+const QUEUE_WAIT_MAX = 30_000
+
 /** Computes the reconnect backoff and the handshake timeout of a client. */
 export class ReconnectTimer {
   readonly #clock: Clock
@@ -18,15 +26,19 @@ export class ReconnectTimer {
   /** The number of attempts since the last successful handshake. */
   #failures = 0
   /** The number of handshakes that have timed out since the last successful one. */
-  #silent = 0
+  #silent: number
   #cancel: (() => void) | null = null
 
   /**
    * With `eager`, the first attempt after a success is made immediately. That is for clients in the
    * same page or process as their replica: few others reconnect at the same time, and a hidden
    * page's timers fire only once a second.
+   *
+   * `previous` is the timer of the session that has expired. The handshake timeout continues from
+   * there, because the server has not become faster.
    */
-  constructor(clock: Clock, random: () => number, eager: boolean) {
+  constructor(clock: Clock, random: () => number, eager: boolean, previous?: ReconnectTimer) {
+    this.#silent = previous === undefined ? 0 : previous.#silent
     this.#clock = clock
     this.#random = random
     this.#eager = eager
@@ -45,11 +57,15 @@ export class ReconnectTimer {
   }
 
   /**
-   * Returns the timeout of the next handshake, in milliseconds. It starts at `first` and grows by
-   * half with each handshake that timed out, because the network may be slow, up to `longest`.
+   * Returns the timeout of the next handshake, in milliseconds. It starts at a third of the session
+   * timeout, and grows with each handshake that timed out, because the network or the server may
+   * be slow. It grows slowly while a session is at stake, which another server might still save.
    */
-  answerTimeout(first: number, longest: number): number {
-    return Math.min(longest, first * 1.5 ** this.#silent)
+  answerTimeout(sessionTimeout: number, hasSession: boolean): number {
+    const first = Math.max(1000, sessionTimeout / 3)
+    const isPatient = !hasSession && !this.#eager
+    const longest = Math.max(isPatient ? QUEUE_WAIT_MAX : first, sessionTimeout)
+    return Math.min(longest, first * (isPatient ? 3 : 1.5) ** this.#silent)
   }
 
   /** Records that a handshake has timed out. */

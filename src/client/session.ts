@@ -141,9 +141,10 @@ export class Session {
     this.#id = terms.resume?.id ?? NO_SESSION
     this.#password = terms.resume?.password ?? NO_PASSWORD
     this.#timeout = terms.timeout
-    this.#reconnect = new ReconnectTimer(terms.clock, terms.random, terms.keptByHost)
     this.#numbers = new RequestNumbers(terms.random)
-    const { previous } = terms
+    const { previous, clock, random, keptByHost } = terms
+    const previousTimer = previous === undefined ? previous : previous.#reconnect
+    this.#reconnect = new ReconnectTimer(clock, random, keptByHost, previousTimer)
     this.#credentials = new Credentials(previous === undefined ? previous : previous.#credentials)
     this.#cursor = previous === undefined ? new EventCursor() : previous.#cursor
     this.#startedAt = terms.clock.now()
@@ -419,7 +420,7 @@ export class Session {
       {
         clock: this.#terms.clock,
         pings: !this.#terms.keptByHost,
-        answerTimeout: this.#reconnect.answerTimeout(Math.max(1000, this.#timeout / 3), Math.max(1000, this.#timeout)),
+        answerTimeout: this.#reconnect.answerTimeout(this.#timeout, this.#id !== NO_SESSION),
       },
     )
     this.#connection = connection

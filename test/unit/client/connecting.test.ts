@@ -5,8 +5,8 @@ import type { StateChange } from '../../../src/client/api.ts'
 import { Client } from '../../../src/client/client.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
-import { ManualClock, ScriptedServer, settled } from './scripted-server.ts'
-import { errorOf, stage } from './stage.ts'
+import { ManualClock, ScriptedServer, type Stage, settled } from './scripted-server.ts'
+import { connectedStage, errorOf, stage } from './stage.ts'
 
 describe('connecting', () => {
   test('requests a session and accepts the negotiated values', async () => {
@@ -69,17 +69,46 @@ describe('connecting', () => {
     expect(server.connections[0]?.closed).toBe(true)
   })
 
-  test('if a server does not answer in time, the next one gets more time, because the links may be slow', async () => {
-    const { client, server, clock } = await stage({ sessionTimeout: 6000 })
+  /** Returns the seconds between the next connections to a server that answers none of them. */
+  async function secondsBetweenTries({ server, clock }: Stage, count: number): Promise<number[]> {
     const times: number[] = []
-    for (let tries = server.connections.length; times.length < 6;) {
+    for (let tries = server.connections.length; times.length < count;) {
       const began = clock.now()
       while (server.connections.length === tries) await clock.advance(100)
       tries = server.connections.length
-      times.push(clock.now() - began)
+      times.push(Math.round((clock.now() - began) / 1000))
     }
+    return times
+  }
+
+  test('a client whose session is at stake leaves two silent servers in time for a third', async () => {
+    const staged = await connectedStage({ sessionTimeout: 6000 })
+    await staged.server.last.cut()
+    expect(await secondsBetweenTries(staged, 3)).toEqual([0, 2, 3])
+    await staged.server.last.welcome()
+    expect(staged.client.state).toBe('connected')
+  })
+
+  test('the next session continues with the handshake timeout that the expired one has reached', async () => {
+    const staged = await connectedStage({ sessionTimeout: 6000 })
+    const { client: previous, server, clock } = staged
+    await server.last.cut()
+    await clock.advance(6100)
+    expect(previous.state).toBe('lost')
+    Client.connect(server.connect, { clock, random: () => 0.5, sessionTimeout: 6000, previous })
+    await settled()
+    expect(await secondsBetweenTries(staged, 1)).toEqual([18])
+  })
+
+  test.each([
     // 2 s, and half as much again each time, up to the session's own; pauses between them.
-    expect(times.map((ms) => Math.round(ms / 1000))).toEqual([2, 3, 5, 6, 6, 7])
+    { keptByHost: true, seconds: [2, 3, 5, 6, 6, 7] },
+    // A server of many clients may have a long queue, so this triples, up to 30 s.
+    { keptByHost: false, seconds: [2, 6, 18, 30, 30, 31] },
+  ])('if a server does not answer in time, the next one gets more time: $seconds', async ({ keptByHost, seconds }) => {
+    const staged = await stage({ sessionTimeout: 6000, keptByHost })
+    const { client, server, clock } = staged
+    expect(await secondsBetweenTries(staged, 6)).toEqual(seconds)
     await server.last.welcome()
     expect(client.state).toBe('connected')
     await server.last.cut()
