@@ -4,12 +4,13 @@
  * A voter needs links to all voters. An observer (a member without a vote) needs one to the member
  * that it follows, and one to a spare that it could follow instead. It also needs one to the
  * leader, if the leader has capacity for all observers or has asked for this one. While an observer
- * follows nobody, it tries more and more members. If there are more observers than the leader can
- * serve, it also tries relays: observers that serve other observers.
+ * follows nobody, it tries all voters in turn, and other observers ever more slowly. If there are
+ * more observers than the leader can serve, it begins with relays: observers that serve others.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { MemberRole } from '../signaling/signal.ts'
+import { DIALING } from './dialing-limits.ts'
 
 /** A member's role. `relays` is an observer that can serve other observers. */
 export type Standing = MemberRole | 'relays'
@@ -53,6 +54,11 @@ export interface PartnerCandidate {
   /** True if the link to it is open. `failures` counts the recent failed attempts. */
   readonly open: boolean
   readonly failures: number
+  /**
+   * The age of its attempt or link in milliseconds, if that has begun since the replica last
+   * started or stopped serving.
+   */
+  readonly triedFor?: number | undefined
   /** A random tie-breaker, so that not all observers choose the same member. */
   readonly draw: number
 }
@@ -65,6 +71,36 @@ const WIDEN_MS = 1000
  * they all search together when the leader is gone, and a known relay may be full by now.
  */
 const WIDEN_CROWDED_MS = 400
+
+/**
+ * How many other observers an observer tries at first, and the milliseconds after which it tries
+ * one more. That time doubles with each further one, because a long search usually means that the
+ * leader is slow or absent, and more links would only add to everybody's work. Observers that are
+ * no relays can only introduce it to a voter, and most of those in a crowd wait for the same one.
+ */
+const BUDGETS = {
+  relays: { first: 2, widen: WIDEN_CROWDED_MS },
+  observes: { first: 2, widen: 5 * WIDEN_MS },
+} as const
+
+/**
+ * Ranks an open link above a running attempt, that above an untried member, and that above one that
+ * has ignored a request to dial for as long as an attempt may take.
+ */
+function prospectOf({ open, triedFor }: PartnerCandidate): number {
+  if (open) return 2
+  if (triedFor === undefined) return 0
+  return triedFor < DIALING.connectWithin ? 1 : -1
+}
+
+/** Returns the observers that must wait, because enough of their kind are being tried. */
+function overBudget(ranked: readonly PartnerCandidate[], stands: keyof typeof BUDGETS): PartnerCandidate[] {
+  const { first, widen } = BUDGETS[stands]
+  // Links from before the search cost nothing.
+  const counted = ranked.filter((one) => one.stands === stands && !(one.open && one.triedFor === undefined))
+  const longest = Math.max(0, ...counted.map(({ triedFor = 0 }) => triedFor))
+  return counted.slice(first + Math.floor(Math.log2(1 + longest / widen))).filter(({ open }) => !open)
+}
 
 /**
  * Returns the members to which `me` needs links. `searched` is the time for which the replica has
@@ -105,14 +141,22 @@ export function partnersOf(
   const rank = (one: PartnerCandidate): number => Number(leads(one) === crowded)
   const ranked = pool
     .filter((one) => !chosen.has(one.id) && !(settled && leads(one)))
-    // Prefer open links, then few failures, then `rank`.
-    .sort((a, b) => Number(b.open) - Number(a.open) || a.failures - b.failures || rank(a) - rank(b) || a.draw - b.draw)
+    // Prefer open links, then running attempts, then few failures, then `rank`.
+    .sort((a, b) => prospectOf(b) - prospectOf(a) || a.failures - b.failures || rank(a) - rank(b) || a.draw - b.draw)
   const [first, widen] = crowded ? [2, WIDEN_CROWDED_MS] : [1, WIDEN_MS]
   // Members that are already linked have answered by now, and had no capacity, or the search would
   // be over. So they are kept, and the members that are tried over time are added to them.
   const linked = ranked.filter(({ open }) => open).length
+  // In a crowd, a member that is slow to synchronize this one would only be slowed by more dials.
+  const isSearching = crowded ? me.parent === null : !settled
   /** How many to add: one spare if this observer follows a member, else more as time passes. */
-  const wanted = settled ? 1 : Math.max(first - chosen.size, linked) + Math.floor(searched / widen)
-  for (const { id } of ranked.slice(0, Math.max(0, wanted))) chosen.add(id)
+  const wanted = isSearching ? Math.max(first - chosen.size, linked) + Math.floor(searched / widen) : 1
+  const waiting = new Set([...overBudget(ranked, 'relays'), ...overBudget(ranked, 'observes')])
+  for (const one of ranked.slice(0, Math.max(0, wanted))) if (!waiting.has(one)) chosen.add(one.id)
+  if (!crowded || !isSearching) return chosen
+  // No relay may be serving or reachable, so voters are also tried out of rank. From the second
+  // step of the search on, each step sends about as many observers to a voter as it can serve.
+  const share = (LIMITS.observersMax * Math.floor(searched / widen - 1)) / others.length
+  for (const { id, draw } of voting) if (draw < share) chosen.add(id)
   return chosen
 }

@@ -104,6 +104,26 @@ describe('an observer that follows no member needs links', () => {
     expect([0, 400, 800].map(fresh)).toEqual([[], [50], [50, 51]])
   })
 
+  it('to ever fewer new relays as time passes, and to the leader within two seconds in a class', () => {
+    const relays = (triedFor: number) =>
+      Array.from({ length: 30 }, (_, i) => other(100 + i, 'relays', i === 0 ? { open: true, triedFor } : {}))
+    const tried = (ms: number) => chosen(me(), [other(3, 'leads', { draw: 0.99 }), ...relays(ms)], ms)
+    const times = [0, 400, 1200, 2000, 2800, 6000, 60_000]
+    expect(times.map((ms) => tried(ms).filter((one) => one >= 100).length)).toEqual([2, 3, 4, 4, 5, 6, 9])
+    expect(times.filter((ms) => tried(ms).includes(id(3)))).toEqual([2000, 2800, 6000, 60_000])
+  })
+
+  it('to those that it is dialing rather than to newly announced ones, unless they have long ignored it', () => {
+    const relays = (triedFor: number) => [50, 51, 52, 53].map((n) => other(n, 'relays', n > 51 ? { triedFor } : {}))
+    expect(chosen(me(), [...many, ...relays(100)])).toEqual([52, 53])
+    expect(chosen(me(), [...many, ...relays(DIALING.connectWithin)])).toEqual([50, 51])
+  })
+
+  it('to one spare only, while a member of a crowd is synchronizing it', () => {
+    const relays = [50, 51, 52].map((n) => other(n, 'relays'))
+    expect(chosen(me({ parent: id(52) }), [...VOTERS, ...many, ...relays], 60_000)).toEqual([1, 52])
+  })
+
   it('to any member, if it knows no voter', () => {
     expect(chosen(me(), many.slice(0, 3), 1000)).toEqual([10, 11])
   })

@@ -6,6 +6,8 @@ import type { Server } from '../../../src/sessions/server.ts'
 import { ENSEMBLE } from './tabs.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
+type Time = Pick<VirtualTime, 'after' | 'platform'>
+
 /** A signaling server that keeps one log, and takes a record only from the page that wrote last. */
 export class LogServer {
   records: ServerLogRecord[] = []
@@ -32,7 +34,7 @@ export class WitnessPage {
   readonly #replica: Replica
   readonly #server: Server
   readonly #keeper: LogServer
-  readonly #time: VirtualTime
+  readonly #time: Time
   /** Milliseconds until the server has answered. */
   latency = 5
   /** The server's answers do not arrive yet. What follows leaves meanwhile. */
@@ -40,7 +42,7 @@ export class WitnessPage {
   /** The number of the last write that the server has answered. */
   #answered = 0
 
-  constructor(replica: Replica, server: Server, keeper: LogServer, time: VirtualTime) {
+  constructor(replica: Replica, server: Server, keeper: LogServer, time: Time) {
     this.#replica = replica
     this.#server = server
     this.#keeper = keeper
