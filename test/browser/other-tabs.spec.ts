@@ -327,7 +327,8 @@ test('after Back from a page that has ended its session, a write succeeds unless
         window.afterRelease = window.keeper.counter('returns').add(1)
       }),
     )
-    await pause(2000)
+    // Chromium evicts a cached page whose pending import runs, so this waits for the prefetching.
+    await pause(3000)
     await visit(tab, `/test/browser/pages/blank.html?item${n}`)
     await tab.page.goBack()
     outcome = await tab.page.evaluate(() => window.onReturn)

@@ -216,9 +216,11 @@ test("the leader's renderer is stopped and continued, as by a machine that sleep
 const noteReturns = ({ page }: Puppet) =>
   page.evaluate(async () => {
     // Chromium evicts a cached page whose pending import runs, so this waits for the prefetching.
-    const fetched = (): number => performance.getEntriesByType('resource').length
-    for (let before = -1; before !== fetched(); await new Promise((resolve) => setTimeout(resolve, 1500)))
-      before = fetched()
+    const fetched = (): string[] => performance.getEntriesByType('resource').map(({ name }) => name)
+    for (let seen = 0; seen < fetched().length || !fetched().join().includes('queue-chunk');) {
+      seen = fetched().length
+      await new Promise((resolve) => setTimeout(resolve, 1500))
+    }
     addEventListener('pageshow', ({ persisted }) => {
       window.restored = persisted
     })

@@ -46,6 +46,36 @@ test('what `preload` names is loaded while `open` still waits for its worker', a
   await expect.poll(() => loadedChunks(page)).toEqual(['queue-chunk'])
 })
 
+test('by default, the first lock needs no more bytes than with `preload: []`', async ({ browsers }) => {
+  /** Returns when the lock was granted. */
+  const untilFirstLock = (page: Page, options: { preload?: [] }) =>
+    page.evaluate(async (options) => {
+      window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'first', ...options })
+      const openedAt = performance.now()
+      // The lock is taken for a moment, so that the page is idle while its call waits.
+      const hold = await window.keeper.locks.acquire('one')
+      setTimeout(() => void hold.release(), 300)
+      const grantedAt = await window.keeper.locks.request('one', () => performance.now())
+      // The prefetch does not wait for a call that takes over a second, as on a busy machine.
+      return Math.min(grantedAt, openedAt + 900)
+    }, options)
+  /** Returns the bytes of each script that the page has requested before this time. */
+  const scriptsUntil = (page: Page, time: number) =>
+    page.evaluate((time) => {
+      const entries = performance.getEntriesByType('resource') as PerformanceResourceTiming[]
+      const scripts = entries.filter(({ name, startTime }) => name.endsWith('.js') && startTime < time)
+      return Object.fromEntries(scripts.map(({ name, encodedBodySize }) => [name, encodedBodySize]))
+    }, time)
+  const [small, page] = (await browsers(2)) as [Page, Page]
+  await untilFirstLock(small, { preload: [] })
+  const grantedAt = await untilFirstLock(page, {})
+  await expect.poll(() => loadedChunks(page)).toContain('queue-chunk')
+  const needed = await scriptsUntil(small, Number.MAX_SAFE_INTEGER)
+  const early = Object.entries(await scriptsUntil(page, grantedAt))
+  expect(early.length).toBeGreaterThan(0)
+  expect(early.filter(([name]) => !(name in needed))).toEqual([])
+})
+
 test('by default, schedules and invitations work offline, and no dispatcher is loaded', async ({ tabs, context }) => {
   const [page] = (await tabs(1)) as [Page]
   await open(page, 'train')
