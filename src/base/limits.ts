@@ -6,7 +6,7 @@ export const TIMES = {
   /**
    * The interval at which a replica's Zab state machine and its sessions check their timeouts. A
    * gap in the clock (`clockGap`) is the only thing that is also checked between ticks. An observer
-   * or an idle voter may tick as rarely as once per `heartbeat`.
+   * or an idle voter may tick as rarely as once per `heartbeat`, or per `lull`.
    */
   tick: 50,
   /**
@@ -14,6 +14,13 @@ export const TIMES = {
    * their active sessions. A replica that serves observers pings them at the same interval.
    */
   heartbeat: 250,
+  /** Replaces `heartbeat` while nothing happens in an ensemble within one browser (zab/lull.ts). */
+  lull: 2000,
+  /**
+   * Replaces `lull` beside another device or a signaling server's vote. It is shorter than that
+   * server's write lease, which the heartbeat renews.
+   */
+  lullAcrossDevices: 1500,
   /** A peer that is silent for this long counts as gone. */
   silence: 1500,
   /**

@@ -14,7 +14,10 @@ export interface Uptime {
 /** True if a gap may lie between this uptime and `now`. */
 export const isOutdated = ({ until }: Uptime, now: number): boolean => now - until >= GAP_MS
 
-/** Returns the uptime of a worker that runs `now`. It must call this every 250 ms. */
+/**
+ * Returns the uptime of a worker that runs `now`. It must call this every 250 ms. The pause of a lull
+ * counts as a gap, because the worker cannot tell it from a stop.
+ */
 export const extendUptime = (last: Uptime | null, now: number): Uptime => ({
   since: last === null || isOutdated(last, now) ? now : last.since,
   until: now,

@@ -48,7 +48,18 @@ export class StopDetector {
   /** Starts the timer, which runs until the session ends. */
   start(): void {
     this.#tickedAt = this.#clock.now()
-    this.#cancel = this.#clock.after(Math.max(TICK_MIN_MS, this.#client.sessionTimeout / 8), () => {
+    this.#schedule(this.#client.sessionTimeout / 8)
+  }
+
+  /** Records a tick of the host. The timer need not wake the thread while these keep coming. */
+  hostTicked(): void {
+    this.ticked()
+    if (this.#tickedAt !== null) this.#schedule(this.#client.sessionTimeout / 3)
+  }
+
+  #schedule(ms: number): void {
+    this.#cancel()
+    this.#cancel = this.#clock.after(Math.max(TICK_MIN_MS, ms), () => {
       this.ticked()
       this.start()
     })

@@ -2,6 +2,7 @@
 // page keeps recording when its session would time out. These functions decide when another tab
 // may end that session, and whether the page must expect that it has. All times are in
 // milliseconds since 1970.
+import { TIMES } from '../base/limits.ts'
 import { extendUptime, isOutdated, PROBE_MS, type Uptime } from '../base/uptime.ts'
 
 /**
@@ -16,6 +17,9 @@ const AWAKE_MS = 1000
  */
 export const isRenewalDue = (timesOutAt: number, timeout: number, now: number): boolean =>
   now + timeout - timesOutAt >= Math.min(PROBE_MS / 2, timeout / 10)
+
+/** True if a probe may be due so soon that a lull would delay it, which allows no uptime. */
+export const isProbeNear = (timesOutAt: number, now: number): boolean => timesOutAt - now < TIMES.lull + AWAKE_MS
 
 /** True if a tab whose worker has this uptime must probe the page that has recorded `timesOutAt`. */
 export function isProbeDue(timesOutAt: number, own: Uptime, now: number): boolean {

@@ -48,10 +48,10 @@ export class LockLostError extends Error {
  * - `lost`: only when the session has ended.
  *
  * Without a policy, a hold survives a short interruption, such as a change of the ensemble's
- * leader. Its signal aborts about half a session timeout after the last contact, before the session
- * can expire. It aborts immediately if the session timeout is 5 s or less, with the role `client`,
- * with the option `server`, and in a test ensemble. A page that is asleep learns of the loss too
- * late, so protect writes to other systems with the fencing token.
+ * leader. Its signal aborts five to seven tenths of a session timeout after the last contact, before
+ * the session can expire. It aborts immediately if the session timeout is 5 s or less, with the role
+ * `client`, with the option `server`, and in a test ensemble. A page that is asleep learns of the
+ * loss too late, so protect writes to other systems with the fencing token.
  */
 export type LossPolicy = 'suspended' | 'lost'
 

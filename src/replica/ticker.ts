@@ -1,5 +1,7 @@
 import { TIMES } from '../base/limits.ts'
 import type { Fact } from '../zab/facts.ts'
+import { lullOf } from '../zab/lull.ts'
+import type { Message } from '../zab/messages.ts'
 import type { Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 
@@ -25,12 +27,18 @@ export const endsRest = (fact: Fact): boolean =>
     ? fact.message.kind === 'pong' && Boolean(fact.message.leaves)
     : fact.kind !== 'syncRequested'
 
+const ROUTINE: ReadonlySet<Message['kind']> = new Set(['ping', 'pong', 'syncRequest', 'syncReply'])
+
+/** True for the messages of heartbeats and of the holds' confirmations, which continue in a lull. */
+export const isRoutine = (fact: Fact): boolean => fact.kind === 'received' && ROUTINE.has(fact.message.kind)
+
 /**
  * True if the worker should forward this tick to its page, which uses ticks to open connections. A
- * hidden page whose replica observes has none to open, and gets only every fourth tick.
+ * hidden page whose replica observes has none to open, and gets only every fourth tick,
+ * unless a lull makes ticks rare anyway.
  */
 export const wakesPage = (peer: Readonly<Peer>, tick: number): boolean =>
-  tick % 4 === 0 || !peer.visibility.hidden || !observes(peer)
+  tick % 4 === 0 || !peer.visibility.hidden || !observes(peer) || lullOf(peer) > 0
 
 /**
  * Schedules a replica's clock ticks, every `TIMES.tick` milliseconds unless it *rests*. Waking a
@@ -45,6 +53,7 @@ export class Ticker {
   /** Null while the replica rests. */
   #stopFast: (() => void) | null = null
   #eventAt = 0
+  #stirredAt = 0
   #tickedAt = 0
   #reportedAt = 0
 
@@ -73,6 +82,16 @@ export class Ticker {
   /** Records an event that ends a voter's rest: a write, or a change of a link, peer or page. */
   alert(now: number): void {
     this.#eventAt = now
+  }
+
+  /** Records an event that ends a lull, but needs no short ticks. */
+  stir(now: number): void {
+    this.#stirredAt = now
+  }
+
+  /** True if nothing has happened for so long that a lull may begin. */
+  isCalm(peer: Readonly<Peer>, now: number): boolean {
+    return now - Math.max(this.#eventAt, this.#stirredAt) > ALERT_MS && isSettled(peer)
   }
 
   /** True if the turn that starts now must begin with a tick. */

@@ -13,6 +13,10 @@ export interface WatchedPage {
   readonly mayBeStopped: boolean
   /** See `Tab.isAlone`. */
   readonly isAlone: boolean
+  /** The current lull in milliseconds, by which the next tick may be late. */
+  readonly lull: number
+  /** Called when the record is renewed. */
+  renewed(): void
   /** Returns a text that changes with the records of the other pages' sessions. */
   others(): string
 }
@@ -20,7 +24,9 @@ export interface WatchedPage {
 /** What a hidden page knew when it last recorded its timeout. */
 interface Recorded {
   readonly session: HeldSession
+  /** When the session times out if the page stops immediately. The record adds `lull` to that. */
   readonly timesOutAt: number
+  readonly lull: number
   readonly wasAlone: boolean
   readonly others: string
 }
@@ -37,7 +43,7 @@ export class StopDetector {
    * the `worker`'s uptime, and before the application learns that the page runs.
    */
   look(page: WatchedPage, worker: Uptime | null): Verdict {
-    const { session, timeout, isAlone } = page
+    const { session, timeout, isAlone, lull } = page
     const now = Date.now()
     const last = this.#recorded?.session === session ? this.#recorded : null
     // The leader may expire the session a little sooner, because it has not heard the last tick.
@@ -53,9 +59,10 @@ export class StopDetector {
     })
     if (waking === 'unknown') return verdict
     if (!page.mayBeStopped) this.#clear()
-    else if (last?.wasAlone !== isAlone || isRenewalDue(last.timesOutAt, timeout, now)) {
-      this.#recorded = { session, timesOutAt: now + timeout, wasAlone: isAlone, others: page.others() }
-      session.markHidden(now + timeout)
+    else if (last?.wasAlone !== isAlone || last.lull < lull || isRenewalDue(last.timesOutAt, timeout, now)) {
+      this.#recorded = { session, timesOutAt: now + timeout, lull, wasAlone: isAlone, others: page.others() }
+      session.markHidden(now + timeout + lull)
+      page.renewed()
     }
     return verdict
   }

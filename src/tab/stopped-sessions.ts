@@ -2,14 +2,14 @@ import { swallow } from '../base/debug.ts'
 import type { EnsembleId } from '../base/ids.ts'
 import { sessionLock } from '../base/liveness-locks.ts'
 import type { Uptime } from '../base/uptime.ts'
-import { isProbeDue, mayEndStopped } from '../lifecycle/stops.ts'
+import { isProbeDue, isProbeNear, mayEndStopped } from '../lifecycle/stops.ts'
 import type { ReplicaService } from '../replica/service/service-api.ts'
 import { markStopped, marksOfOthers, timeoutOfHidden } from './session-marks.ts'
 
 /** The interval at which the records of hidden pages are read, in milliseconds. */
 const LOOK_MS = 1000
 
-type Sessions = Pick<ReplicaService, 'isSilent' | 'sessionEnded'>
+type Sessions = Pick<ReplicaService, 'isSilent' | 'sessionEnded' | 'stir'>
 
 /**
  * Ends the sessions of this browser's stopped pages when they time out. The leader would expire
@@ -35,7 +35,9 @@ export class StoppedSessions {
     this.#lookedAt = performance.now()
     for (const [id] of marksOfOthers(this.#ensemble)) {
       const timesOutAt = this.#handled.has(id) ? null : timeoutOfHidden(sessionLock(this.#ensemble, id))
-      if (timesOutAt !== null && isProbeDue(timesOutAt, uptime, Date.now())) void this.#probe(id, timesOutAt)
+      if (timesOutAt === null) continue
+      if (isProbeDue(timesOutAt, uptime, Date.now())) void this.#probe(id, timesOutAt)
+      else if (isProbeNear(timesOutAt, Date.now())) this.#replica.stir().catch(swallow())
     }
   }
 

@@ -21,13 +21,14 @@ import { HAND_OVER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { giveAwayVote } from './autopilot.ts'
 import type { Order } from './facts.ts'
+import { silenceOf } from './heartbeat.ts'
 import { configOf, lastZxid } from './history.ts'
 import { countingLearner, type Learner, sendToLearner } from './learner.ts'
 import { prepareGoodbye, sayGoodbye, votesAlone } from './leaving.ts'
 import { isVoter, votersOf } from './membership.ts'
 import type { HandOver } from './messages.ts'
 import { amVoter, type Following, type Leading, mark, type Peer, sendToLeader } from './peer.ts'
-import { quorumConfig, quorumReached } from './quorum.ts'
+import { hasQuorum, quorumConfig } from './quorum.ts'
 import { stepDown } from './roles.ts'
 import { isHiddenForLong, isSteadilyVisible, makePong } from './visibility.ts'
 
@@ -132,9 +133,11 @@ export const runsOnServer = (peer: Peer, id: ReplicaId): boolean => peer.links.g
  */
 function othersFormQuorum(peer: Peer, role: Leading): boolean {
   const config = configOf(peer.history)
-  const heardAt = (id: ReplicaId): number =>
-    isStaying(peer, id) ? (countingLearner(role, id)?.heardAt ?? Number.NEGATIVE_INFINITY) : Number.NEGATIVE_INFINITY
-  return config !== null && peer.now - quorumReached(config, heardAt) < peer.options.timing.silence
+  const isPresent = (id: ReplicaId): boolean => {
+    const learner = countingLearner(role, id)
+    return learner !== undefined && isStaying(peer, id) && silenceOf(peer, learner) < peer.options.timing.silence
+  }
+  return config !== null && hasQuorum(config, isPresent)
 }
 
 /**
@@ -193,10 +196,10 @@ export function yieldLead(peer: Peer, role: Leading, orders: Order[]): void {
   const best = successor(
     peer,
     role,
-    ({ id, acked, heardAt }) =>
-      (adopted || runsOnServer(peer, id) || isSteadilyVisible(peer, id)) &&
-      acked >= peer.committed &&
-      now - heardAt < silence,
+    (learner) =>
+      (adopted || runsOnServer(peer, learner.id) || isSteadilyVisible(peer, learner.id)) &&
+      learner.acked >= peer.committed &&
+      silenceOf(peer, learner) < silence,
   )
   if (best === null) return
   mark(orders, 'gives-way')

@@ -1,6 +1,7 @@
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Order } from './facts.ts'
+import type { Contact } from './heartbeat.ts'
 import type { FollowerInfo, Message } from './messages.ts'
 import type { Leading, Peer } from './peer.ts'
 
@@ -8,7 +9,7 @@ import type { Leading, Peer } from './peer.ts'
  * The state that a leader keeps for each of its learners (followers and observers), like
  * ZooKeeper's LearnerHandler. A *relay*, a follower that serves observers, keeps the same.
  */
-export interface Learner {
+export interface Learner extends Contact {
   readonly id: ReplicaId
   readonly link: LinkId
   /** Identifies this attempt of the learner to follow. Every message of the attempt carries it. */
@@ -40,7 +41,8 @@ export interface Learner {
    * Commit or by Inform.
    */
   informedUpTo: Zxid
-  heardAt: number
+  /** The longest lull that the learner's last pong has accepted, in milliseconds. */
+  acceptedLull: number
   /** The last round of pings that the learner has answered. */
   pongToken: number
   readonly since: number
@@ -91,6 +93,8 @@ export const makeLearner = (
   acked: 0 as Zxid,
   informedUpTo: 0 as Zxid,
   heardAt: peer.now,
+  excusedUntil: peer.now,
+  acceptedLull: 0,
   pongToken: 0,
   since: peer.now,
   activeAt: 0,

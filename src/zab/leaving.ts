@@ -27,6 +27,7 @@ import { proposeRecord } from './broadcast.ts'
 import { entryBytes } from './entry.ts'
 import type { HowGone, Order } from './facts.ts'
 import { heir, heirRank, isStaying } from './handover.ts'
+import { silenceOf } from './heartbeat.ts'
 import { configOf, configZxid, entriesBetween, holdsZxid, lastZxid } from './history.ts'
 import { takeProgressChange } from './known-progress.ts'
 import type { Learner } from './learner.ts'
@@ -114,8 +115,8 @@ export function presentConfig(peer: Readonly<Peer>): Config | null {
   return isOpen ? { ...config, voters: oldVoters, oldVoters: null } : config
 }
 
-const wasHeardRecently = (peer: Peer, { heardAt }: Learner): boolean =>
-  peer.now - heardAt <= peer.options.timing.silence
+const wasHeardRecently = (peer: Peer, learner: Learner): boolean =>
+  silenceOf(peer, learner) <= peer.options.timing.silence
 
 /** The most bytes of log that an heir may still lack when a closing page passes it the vote. */
 const LACKS_MAX = 16_384

@@ -16,11 +16,12 @@ import { judgeTrees } from './digests.ts'
 import { candidateLost, decide, lookingOnTick, NO_LOG, notifyNewLink } from './election.ts'
 import type { HowGone, Order, PeerAbout } from './facts.ts'
 import { tryHandOver } from './handover.ts'
-import { isHeartbeatDue } from './heartbeat.ts'
+import { isHeartbeatDue, silenceLimit, silenceMax, silenceOf } from './heartbeat.ts'
 import { configOf } from './history.ts'
 import { writeProgress } from './known-progress.ts'
-import { countingLearner } from './learner.ts'
+import { countingLearner, type Learner } from './learner.ts'
 import { awaitGoodbye, takeOver } from './leaving.ts'
+import { acceptedLull, endLull } from './lull.ts'
 import { isVoter } from './membership.ts'
 import { asksRelay, moveToLeader } from './parent.ts'
 import { type Following, type Leading, mark, nextRandom, type Peer } from './peer.ts'
@@ -61,7 +62,8 @@ export function onWoke(peer: Peer, now: number, gap: number, orders: Order[]): v
   if (role.kind === 'looking') return
   if (role.kind === 'leading' && role.phase === 'broadcast') {
     mark(orders, 'late-leader', `${Math.round(gap)} ms`)
-    pingAll(peer, role, orders)
+    if (role.lull > 0) endLull(peer, orders)
+    else pingAll(peer, role, orders)
     role.late = { since: peer.now, token: role.token }
     return resume(peer, role, orders)
   }
@@ -111,8 +113,6 @@ const STEADY_STEP = 20_000
  * silence.
  */
 const SILENCE_MARGIN = 2
-
-const silenceLimit = (peer: Peer): number => peer.options.timing.silence * Math.min(SILENCE_PATIENCE_MAX, peer.patience)
 
 /** Returns the `patience` needed to tolerate a silence of this many milliseconds. */
 const patienceFor = (peer: Peer, silence: number): number =>
@@ -170,8 +170,10 @@ function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
   if (peer.options.witness === true) role.heardAt = peer.now
   // `takeOver` ends this role if the leader has given this replica the only vote and fallen silent.
   if (takeOver(peer, role, orders)) return
-  const silent = peer.now - role.heardAt
-  if (silent > silenceLimit(peer)) return giveUpWaiting(peer, 'the leader is silent', orders, SILENCE_PATIENCE_MAX)
+  const silent = Math.max(0, silenceOf(peer, role))
+  role.unheardFor = peer.now - role.heardAt
+  if (silent > silenceLimit(peer) || role.unheardFor > silenceMax(peer))
+    return giveUpWaiting(peer, 'the leader is silent', orders, SILENCE_PATIENCE_MAX)
   adaptPatience(peer, role, silent)
   // Report live client sessions, ping this replica's own observers, and leave a relay if the leader
   // has asked for that.
@@ -188,8 +190,12 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
     if (peer.now - role.since > timing.establish * peer.patience) giveUpWaiting(peer, 'not established in time', orders)
     return
   }
-  const sincePing = peer.now - role.pingedAt
-  if (isHeartbeatDue(peer, role.pingedAt)) pingAll(peer, role, orders)
+  const sincePing = peer.now - role.pingedAt - role.lull
+  if (isHeartbeatDue(peer, role.pingedAt, role.lull)) {
+    if (role.lull === 0) role.lull = acceptedLull(peer, role)
+    if (role.lull > 0) mark(orders, 'lull')
+    pingAll(peer, role, orders)
+  }
   if (role.late !== null) return lateOnTick(peer, role, role.late.since, orders)
   // These steps run once per heartbeat interval. They cannot use `pingedAt` as their timer, because
   // each client's `sync` also sends pings, which would keep postponing them.
@@ -240,14 +246,20 @@ function dropSilentLearners(peer: Peer, role: Leading, orders: Order[]): void {
 export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): void {
   const config = quorumConfig(peer)
   if (role.phase !== 'broadcast' || config === null) return
-  const heardAt = (id: ReplicaId): number =>
-    id === peer.options.id ? peer.now : (countingLearner(role, id)?.heardAt ?? Number.NEGATIVE_INFINITY)
-  const silent = peer.now - quorumReached(config, heardAt)
-  if (silent <= silenceLimit(peer)) return adaptPatience(peer, role, silent)
+  /** Returns the time since the latest moment that a quorum has reached. */
+  const since = (momentOf: (learner: Learner) => number): number =>
+    peer.now -
+    quorumReached(config, (id) => {
+      const learner = countingLearner(role, id)
+      return id === peer.options.id ? peer.now : learner === undefined ? Number.NEGATIVE_INFINITY : momentOf(learner)
+    })
+  const silent = since(({ heardAt, excusedUntil }) => Math.min(peer.now, Math.max(heardAt, excusedUntil)))
+  role.unheardFor = since(({ heardAt }) => heardAt)
+  if (silent <= silenceLimit(peer) && role.unheardFor <= silenceMax(peer)) return adaptPatience(peer, role, silent)
   // Silence may mean slow links, so it lengthens the timeouts. Closed links do not.
   const linked = (id: ReplicaId): boolean => id === peer.options.id || countingLearner(role, id) !== undefined
   if (!hasQuorum(config, linked)) stepDown(peer, 'no quorum in reach', orders)
-  else if (mayBeRetransmitting(peer, role, silent)) adaptPatience(peer, role, silent)
+  else if (mayBeRetransmitting(peer, role, role.unheardFor)) adaptPatience(peer, role, silent)
   else giveUpWaiting(peer, 'no quorum in reach', orders, SILENCE_PATIENCE_MAX)
 }
 
@@ -258,11 +270,12 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
  * shows that its own device is online. It does not wait if another page has taken the witness over.
  */
 function mayBeRetransmitting(peer: Peer, role: Leading, silent: number): boolean {
-  const { timing, browser } = peer.options
+  const { browser } = peer.options
   if (!votesAtServer(quorumConfig(peer)) || isReplaced(peer, role)) return false
-  if (silent > timing.silence * SILENCE_PATIENCE_MAX) return false
+  if (silent > silenceMax(peer)) return false
   return [...role.learners.values()].some(
-    ({ id, heardAt }) => peer.now - heardAt <= silenceLimit(peer) && peer.links.get(id)?.about.browser !== browser,
+    (learner) =>
+      silenceOf(peer, learner) <= silenceLimit(peer) && peer.links.get(learner.id)?.about.browser !== browser,
   )
 }
 

@@ -40,6 +40,7 @@ export type Message =
   | Inform
   | Ping
   | Pong
+  | Wake
   | Request
   | SyncRequest
   | SyncReply
@@ -280,6 +281,8 @@ export interface Ping {
    * to its observers.
    */
   readonly named?: readonly ReplicaId[]
+  /** The next ping may take this many milliseconds (see lull.ts). */
+  readonly lull?: number | undefined
 }
 
 /**
@@ -300,6 +303,13 @@ export interface Pong {
   readonly alone: boolean
   /** The learner is closing. The leader should first take its vote away, if it has one. */
   readonly leaves: boolean
+  /** The longest lull that the learner and its observers accept, in milliseconds. Default: none. */
+  readonly lull?: number | undefined
+}
+
+/** Learner → all linked peers: it has ended the lull, and expects regular heartbeats again. */
+export interface Wake {
+  readonly kind: 'wake'
 }
 
 /** Learner → leader: client requests, in the order in which they came (each opaque to zab). */

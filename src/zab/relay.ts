@@ -15,7 +15,6 @@
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { epochOf, type Zxid } from '../base/zxid.ts'
 import { entryBatches } from './batches.ts'
-import { forwardRequests } from './broadcast.ts'
 import { quarantineContradicting, recordContradiction } from './digests.ts'
 import { currentNotification } from './election.ts'
 import type { Order } from './facts.ts'
@@ -24,8 +23,9 @@ import { configOf, configZxid, entriesBetween } from './history.ts'
 import { type Learner, makeLearner, sendToLearner } from './learner.ts'
 import { isVoter } from './membership.ts'
 import type { FollowerInfo, FromLearner, Ping, SyncReply } from './messages.ts'
-import { amVoter, type Following, hasTrustedTree, leaderOf, mark, type Peer, sendToLeader } from './peer.ts'
+import { amVoter, type Following, hasTrustedTree, leaderOf, mark, type Peer } from './peer.ts'
 import { refuse } from './roles.ts'
+import { requestSync } from './sync-read.ts'
 import { planSync, sendHistory } from './synchronization.ts'
 import { relayTouched } from './touched.ts'
 
@@ -119,9 +119,7 @@ export function relayOnMessage(
       const tag = role.relay.nextTag++
       role.relay.syncs.set(tag, { to: learner.id, link: learner.link, nonce: learner.nonce, tag: message.tag })
       mark(orders, 'relay-sync-read')
-      // Send the queued writes first, so that the sync does not overtake them.
-      forwardRequests(role, orders)
-      return sendToLeader(role, { kind: 'syncRequest', nonce: role.nonce, tag }, orders)
+      return requestSync(peer, role, tag, orders)
     }
     case 'diverged':
       // The hash of the observer's tree differs from this replica's.
@@ -227,16 +225,25 @@ function synchronize(peer: Peer, role: Following, learner: Learner, orders: Orde
 }
 
 /**
- * 6. On each tick: pings the observers, and drops those that do not keep up. A ping can also ask an
- *    observer to follow the leader directly. If the leader wants more observers, one is asked at a
- *    time. Those that the leader has named by id are asked immediately.
+ * 6. On each tick: pings the observers if a heartbeat is due. During a lull, the leader's pings
+ *    trigger that instead.
  */
 export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { relay } = role
-  const { steady } = peer.options.timing
   // If an observer's tree has differed from this replica's for too long, make it fetch a snapshot.
   quarantineContradicting(peer, relay.learners, orders)
-  if (relay.learners.size === 0 || !isHeartbeatDue(peer, relay.pingedAt)) return
+  if (role.lull === 0 && isHeartbeatDue(peer, relay.pingedAt)) pingObservers(peer, role, orders)
+}
+
+/**
+ * 6b. Pings the observers, and drops those that do not keep up. A ping can also ask an observer to
+ * follow the leader directly. If the leader wants more observers, one is asked at a time. Those that
+ * the leader has named by id are asked immediately.
+ */
+export function pingObservers(peer: Peer, role: Following, orders: Order[]): void {
+  const { relay } = role
+  const { steady } = peer.options.timing
+  if (relay.learners.size === 0) return
   relay.pingedAt = peer.now
   relay.token++
   const asks = relay.wanted && peer.now - relay.askedAt >= steady
@@ -254,7 +261,8 @@ export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void 
 
 function pingLearner(role: Following, learner: Learner, wanted: boolean, orders: Order[]): void {
   const { nonce, informedUpTo } = learner
-  const ping: Ping = { kind: 'ping', nonce, token: role.relay.token, committed: informedUpTo, wanted }
+  const lull = role.lull || undefined
+  const ping: Ping = { kind: 'ping', nonce, token: role.relay.token, committed: informedUpTo, wanted, lull }
   const { named } = role.relay
   sendToLearner(learner, named.length > 0 ? { ...ping, named } : ping, orders)
 }

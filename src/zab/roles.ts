@@ -13,6 +13,7 @@ import { ownVote, startLooking } from './election.ts'
 import type { Order } from './facts.ts'
 import { writeProgress } from './known-progress.ts'
 import { type LearnerSession, sendToLearner } from './learner.ts'
+import { endLull } from './lull.ts'
 import type { Message } from './messages.ts'
 import { type Leading, mark, type Peer } from './peer.ts'
 import { relayStop } from './relay.ts'
@@ -29,6 +30,7 @@ export function startLeading(peer: Peer, orders: Order[]): void {
     since: peer.now,
     patienceReviewedAt: peer.now,
     silentFor: 0,
+    unheardFor: 0,
     initialVote: ownVote(peer),
     epoch: 0,
     epochPromised: false,
@@ -50,6 +52,7 @@ export function startLeading(peer: Peer, orders: Order[]): void {
     queueStart: 0,
     token: 0,
     pingedAt: peer.now,
+    lull: 0,
     progressWrittenAt: peer.now,
     digest: null,
     firstDigestAt: 0,
@@ -105,10 +108,13 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
     epoch: 0,
     staged: null,
     heardAt: peer.now,
+    excusedUntil: peer.now,
+    lull: 0,
     tookOffer: false,
     progressAt: peer.now,
     patienceReviewedAt: peer.now,
     silentFor: 0,
+    unheardFor: 0,
     requests: [],
     expectedDigest: null,
     treeDiffers: false,
@@ -140,6 +146,7 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
 export function stepDown(peer: Peer, reason: string, orders: Order[]): void {
   const role = peer.role
   if (role.kind === 'looking') return
+  if (role.kind === 'following') endLull(peer, orders)
   mark(orders, role.kind === 'leading' ? 'leader-stepped-down' : 'follower-stepped-down', reason)
   if (role.kind === 'leading') {
     for (const learner of role.learners.values()) refuse(learner, reason, orders)

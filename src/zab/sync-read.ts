@@ -19,17 +19,26 @@ import { type Following, type Leading, mark, type Peer, sendToLeader } from './p
 import { hasQuorum, quorumConfig } from './quorum.ts'
 import { relaySyncReply } from './relay.ts'
 import { RELAYED_TAGS } from './relay-state.ts'
+import { sendPongs } from './touched.ts'
 import { votesAtServer } from './witness.ts'
 
 /** 1. A client of this replica asks for a sync. */
 export function onSyncRequested(peer: Peer, tag: number, orders: Order[]): void {
   const role = peer.role
   if (role.kind === 'leading' && role.phase === 'broadcast') leaderOnSync(peer, role, tag, null)
-  else if (role.kind === 'following' && role.phase === 'broadcast') {
-    // Forward the queued requests first, to preserve the order within each session.
-    forwardRequests(role, orders)
-    sendToLeader(role, { kind: 'syncRequest', nonce: role.nonce, tag }, orders)
-  } else mark(orders, 'sync-without-leader')
+  else if (role.kind === 'following' && role.phase === 'broadcast') requestSync(peer, role, tag, orders)
+  else mark(orders, 'sync-without-leader')
+}
+
+/**
+ * 1b. Learner: passes a sync on to the replica that it follows. The queued requests leave first, to
+ * preserve the order within each session. So do the reports of live sessions, because an answered
+ * sync must prove that the leader has received them.
+ */
+export function requestSync(peer: Peer, role: Following, tag: number, orders: Order[]): void {
+  forwardRequests(role, orders)
+  if (role.touched.length > 0) sendPongs(peer, role, orders)
+  sendToLeader(role, { kind: 'syncRequest', nonce: role.nonce, tag }, orders)
 }
 
 /**
@@ -60,9 +69,10 @@ export function pingAll(peer: Peer, role: Leading, orders: Order[]): void {
   role.pingedAt = peer.now
   const wanted = needsObservers(peer, role)
   const named = observersToCall(peer, role)
+  const lull = role.lull || undefined
   for (const learner of role.learners.values()) {
     const { nonce, mode } = learner
-    const ping: Ping = { kind: 'ping', nonce, token: role.token, committed: peer.committed, wanted }
+    const ping: Ping = { kind: 'ping', nonce, token: role.token, committed: peer.committed, wanted, lull }
     // While the witness has the only vote, every relay is an observer.
     const names = named.length > 0 && (mode === 'follower' || votesAtServer(quorumConfig(peer)))
     sendToLearner(learner, names ? { ...ping, named } : ping, orders)

@@ -9,6 +9,7 @@
 import type { ReplicaId } from '../base/ids.ts'
 import type { Learner } from './learner.ts'
 import type { LinkState } from './link-state.ts'
+import { acceptedLull } from './lull.ts'
 import type { Pong } from './messages.ts'
 import type { Following, Peer } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
@@ -43,7 +44,8 @@ export function onPageFreezes(peer: Peer): void {
  * Learner: builds the reply to a ping. A pong is also sent unsolicited, to report live sessions or
  * that this replica is closing.
  */
-export function makePong(peer: Peer, { leader, nonce, pingToken }: Following, touched: Uint8Array): Pong {
+export function makePong(peer: Peer, role: Following, touched: Uint8Array): Pong {
+  const { leader, nonce, pingToken } = role
   const { hidden } = peer.visibility
   return {
     kind: 'pong',
@@ -53,6 +55,7 @@ export function makePong(peer: Peer, { leader, nonce, pingToken }: Following, to
     hidden,
     alone: reachesQuorum(peer, leader),
     leaves: peer.closing,
+    lull: acceptedLull(peer, role) || undefined,
   }
 }
 

@@ -98,6 +98,8 @@ function message(m: Message): string {
       return `Diverged at ${formatZxid(m.zxid)}: ${m.digest}`
     case 'quarantine':
       return 'Quarantine'
+    case 'wake':
+      return 'Wake'
     case 'readmit':
       return 'Readmit'
     case 'readmitted':

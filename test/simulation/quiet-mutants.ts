@@ -45,7 +45,7 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     'waits-for-a-frozen-observer',
     'voted-in-frozen',
     'the leader waits for an observer whose page is frozen, and gives the vote to no other one',
-    edit('zab/autopilot', "learner.stage === 'active' && peer.now - learner.heardAt < timing.silence", 'true'),
+    edit('zab/autopilot', "learner.stage === 'active' && silenceOf(peer, learner) < timing.silence", 'true'),
   ),
   byScenario(
     'stands-without-links',
@@ -69,13 +69,13 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     'stalled-witness-awaited-forever',
     'witness-stalls',
     'a leader that has lost its signaling server serves stale reads for as long as it hears another browser',
-    edit('zab/liveness', 'if (silent > timing.silence * SILENCE_PATIENCE_MAX) return false', ''),
+    edit('zab/liveness', 'if (silent > silenceMax(peer)) return false', ''),
   ),
   byScenario(
     'offline-leader-awaits-witness',
     'witness-stalls',
     'a leader that is offline keeps its role for longer, because it hears a tab of its own browser',
-    edit('zab/liveness', ' && peer.links.get(id)?.about.browser !== browser', ''),
+    edit('zab/liveness', ' && peer.links.get(learner.id)?.about.browser !== browser', ''),
   ),
   byScenario(
     'epoch-not-announced',
@@ -87,7 +87,7 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     'demoted-follower-counts',
     'demoted-is-no-company',
     'a leader keeps its role although its only follower is demoted and does not count',
-    edit('zab/liveness', '(countingLearner(role, id)?.heardAt', '(role.learners.get(id)?.heardAt'),
+    edit('zab/liveness', 'const learner = countingLearner(role, id)', 'const learner = role.learners.get(id)'),
   ),
   byScenario(
     'readmission-commits-nothing',
@@ -161,7 +161,7 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     'sync-overtakes-at-the-relay',
     'sync-behind-requests',
     'a relay passes a sync on before the requests that it got earlier',
-    edit('zab/relay', 'forwardRequests(role, orders)\n      return sendToLeader', 'return sendToLeader'),
+    edit('zab/sync-read', 'forwardRequests(role, orders)', ''),
   ),
   byScenario(
     'snapshot-too-late-for-ever',
@@ -220,7 +220,9 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     why: 'a replica that slept goes on in its role',
     harness: 'zab',
     budget: 300,
-    edits: [edit('replica/replica', 'if (gap > TIMES.clockGap)', 'if (gap < 0)')],
+    edits: [
+      edit('replica/replica', 'missedSince(this.#turnBeganAt, now) > TIMES.clockGap', 'missedSince(0, 0) > 1e15'),
+    ],
   },
   {
     name: 'sleep-not-counted',

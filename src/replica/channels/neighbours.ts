@@ -63,10 +63,15 @@ export class Neighbours {
     this.#router.linkOpened(peer)
   }
 
+  /** To be called instead of `ticked` during a lull, in which no neighbour sends keepalives. */
+  excuse(): void {
+    this.#tickedAt = Number.NEGATIVE_INFINITY
+  }
+
   /** To be called each second. */
   ticked(): void {
     const now = this.#clock.now()
-    // If this worker slept or was delayed, the neighbours' silence proves nothing.
+    // If this worker slept, was delayed or had a lull, the neighbours' silence proves nothing.
     const isAwake = now - this.#tickedAt < SILENCE / 2
     for (const [peer, neighbour] of this.#neighbours) {
       const { sent, received } = neighbour.link

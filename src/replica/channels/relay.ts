@@ -20,6 +20,7 @@ import type { ByteChannel } from '../../transport/byte-channel.ts'
 import type { IntroducingLink } from '../../transport/peer-link.ts'
 import { PulledLinks } from '../../transport/pulled-links.ts'
 import type { ClientPipe } from '../api.ts'
+import type { Replica } from '../replica.ts'
 import { Neighbours } from './neighbours.ts'
 import { createPace, type Pace, type RelayPlatform } from './pace.ts'
 
@@ -70,12 +71,21 @@ export class ChannelRelay {
    * once a second. Flooding each new link immediately would slow down tabs that open together.
    */
   #isUsed = false
+  /** True if a page's message has passed since the last tick. */
+  #hasRouted = false
 
   /**
    * `life` is the replica's incarnation, a number that grows with each restart. `clients` is null
-   * if this replica serves no thin clients, as in a gateway (a member in Node).
+   * if this replica serves no thin clients, as in a gateway (a member in Node). `replica` is
+   * omitted if it has no lulls.
    */
-  constructor(self: ReplicaId, life: number, platform: RelayPlatform, clients: ClientRights | null) {
+  constructor(
+    self: ReplicaId,
+    life: number,
+    platform: RelayPlatform,
+    clients: ClientRights | null,
+    replica?: Pick<Replica, 'lull' | 'stir'>,
+  ) {
     this.#clients = clients
     this.#router = new Router(self as number as NodeId, life)
     this.#router.announce()
@@ -85,7 +95,11 @@ export class ChannelRelay {
     this.#seldom = pace(SHOW_HIDDEN_EVERY)
     this.#stop = platform.every?.(SECOND, () => {
       this.#router.routes.ticked(platform.now())
-      this.#neighbours.ticked()
+      // Messages need the keepalives that detect a dead route, so they end a lull.
+      if (this.#hasRouted) replica?.stir()
+      this.#hasRouted = false
+      if (replica?.lull) this.#neighbours.excuse()
+      else this.#neighbours.ticked()
       for (const [node, page] of this.#pages) {
         page.messages = 0
         page.bytes = 0
@@ -199,6 +213,7 @@ export class ChannelRelay {
     const page = this.#pages.get(peer)
     const routed = isAnnouncement(message) ? null : decodeRouted(message)
     if (page !== undefined && !this.#check(peer, page, message, routed)) return
+    this.#hasRouted ||= routed !== null
     if (routed === null) {
       // Only pages have sessions.
       if (this.#router.announced(peer, message)?.session) this.#isUsed = true

@@ -7,7 +7,10 @@ import { TICK_MS } from './stale-link-closer.ts'
 const QUIET_MS = 1000
 /** A link is silent when it has been quiet for this long, plus two round trips. */
 const SILENT_MS = QUIET_MS + 1250
-/** How often a busy link is probed, to measure its round trip. */
+/**
+ * How often a busy link is probed, to measure its round trip. In a lull, this also keeps a relayed
+ * link from being idle for so long that a Durable Object hibernates.
+ */
 const MEASURE_EVERY = 5000
 
 type ProbedLink = Pick<FramedPeerLink, 'probe' | 'onecho'>

@@ -30,7 +30,7 @@ export interface FilesContext {
   readonly former: EnsembleId | undefined
   /** The random id of the browser profile. */
   readonly browser: string
-  readonly replica: Pick<RunningReplica, 'clientConnected' | 'answerOffline' | 'reserve'>
+  readonly replica: Pick<RunningReplica, 'clientConnected' | 'answerOffline' | 'reserve' | 'nodeAt' | 'when'>
   /** Sends an event to the page. */
   readonly post: (event: WorkerEvent) => void
 }

@@ -1,5 +1,6 @@
 import { isWebKit } from '../../base/engine.ts'
 import type { Platform } from '../api.ts'
+import { SharedTimers } from '../shared-timers.ts'
 
 /**
  * Returns the clock, the random source and the scheduler for a replica in a Web Worker. A worker's
@@ -7,16 +8,23 @@ import type { Platform } from '../api.ts'
  */
 export function workerPlatform(): Platform {
   const turns = new Turns()
-  const every = sharedTimers()
-  return {
-    now: () => performance.now(),
-    wall: () => Date.now(),
-    entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
-    every: (ms, tick) =>
-      every(ms, () => {
+  const now = (): number => performance.now()
+  const { every, pauseTimers } = new SharedTimers({
+    now,
+    every: (ms, tick) => {
+      const timer = setInterval(() => {
         turns.check()
         tick()
-      }),
+      }, ms)
+      return () => clearInterval(timer)
+    },
+  })
+  return {
+    now,
+    wall: () => Date.now(),
+    entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
+    every,
+    pauseTimers,
     soon: (turn) => turns.add(turn),
   }
 }
@@ -69,43 +77,6 @@ class Turns {
     this.#isInTurn = true
     this.#waiting.shift()?.()
     this.#isInTurn = false
-  }
-}
-
-/** Timers whose interval is a multiple of this many milliseconds fire together. */
-const BEAT_MS = 250
-
-/**
- * Returns an `every` function that coalesces timers, so that the worker wakes once for all of them.
- * A timer's first tick is on time. Its second tick may be up to BEAT_MS late, because it is aligned
- * with the shared interval.
- */
-function sharedTimers(): Platform['every'] {
-  const listeners = new Set<() => void>()
-  let beat: ReturnType<typeof setInterval> | undefined
-  return (ms, tick) => {
-    let beats = -1
-    const count = (): void => {
-      if (++beats > 0 && (beats * BEAT_MS) % ms === 0) tick()
-    }
-    // Each timer starts with an interval of its own. If `ms` is a multiple of the beat, it moves to
-    // the shared interval after it has fired once.
-    const own = setInterval(() => {
-      if (ms % BEAT_MS === 0) {
-        clearInterval(own)
-        listeners.add(count)
-        beat ??= setInterval(() => {
-          for (const one of listeners) one()
-        }, BEAT_MS)
-      }
-      tick()
-    }, ms)
-    return () => {
-      clearInterval(own)
-      if (!listeners.delete(count) || listeners.size > 0) return
-      clearInterval(beat)
-      beat = undefined
-    }
   }
 }
 

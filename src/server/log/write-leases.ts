@@ -1,6 +1,9 @@
 import type { Peers } from '../peers.ts'
 
-/** How long a write lease lasts after its holder's last message, in milliseconds. */
+/**
+ * How long a write lease lasts after its holder's last message, in milliseconds. An idle leader
+ * renews it every `TIMES.lullAcrossDevices`.
+ */
 const HELD_MS = 2000
 
 /**

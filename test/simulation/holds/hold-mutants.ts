@@ -22,6 +22,20 @@ export const HOLD_MUTANTS: readonly Mutant[] = [
     edit('replica/page-session', 'else if (!this.#hasHolds || this.#confirmedAt === null) {', 'else {'),
   ),
   mutant(
+    'hold-trusts-lull',
+    'a ping that announces a lull counts as a confirmation, although no sync was answered',
+    edit(
+      'replica/page-session',
+      'else if (!this.#hasHolds || this.#confirmedAt === null) {',
+      'else if (!this.#hasHolds || this.#confirmedAt === null || role?.lull) {',
+    ),
+  ),
+  mutant(
+    'lull-shortens-sessions',
+    "a session's timeout counts from its last report, although the next one was not due for a lull",
+    edit('replica/replica', 'this.#turnBeganAt + this.lull', 'this.#turnBeganAt'),
+  ),
+  mutant(
     'grant-unconfirmed',
     'a request that has waited gets its lock from local reads, although the leader may not hear its page',
     edit('recipes/hold', 'await confirmSession(client, path, signal)', ''),

@@ -26,6 +26,8 @@ export class OwnerRun {
   /** The tabs of the first device. */
   readonly #phone: readonly Tab[]
   #isCalm = false
+  /** No tab asks for anything before this time, so that a lull begins. */
+  #idleUntil = 0
   #requests = 0n
 
   constructor(seed: number, only: readonly string[] | null) {
@@ -51,6 +53,11 @@ export class OwnerRun {
       }
       this.#work()
       await scene.until(world.random('shape').pick([0, 1500]))
+      if (world.random('idle').is(0.4)) {
+        const ms = world.random('idle').int(3000, 7000)
+        this.#idleUntil = world.now + ms + world.random('idle').int(0, 3000)
+        await scene.until(ms)
+      }
       this.#causeFaults()
       await scene.until(world.random('shape').int(4000, 9000))
       await this.#demandProgress(world.random('ending'))
@@ -68,6 +75,7 @@ export class OwnerRun {
     const random = world.random('work')
     const allWrite = random.is(0.5)
     const ask = (): void => {
+      if (world.now < this.#idleUntil) return world.after(this.#idleUntil - world.now, null, ask)
       const tab = random.pick(tabs)
       const writes = random.is(0.4) && (allWrite || (this.#phone.includes(tab) && !tab.isHidden))
       const request = writes ? ++this.#requests : BigInt(-this.#scene.nextSync())
@@ -88,7 +96,8 @@ export class OwnerRun {
     const later = (ms: number, act: () => void): void => world.after(ms, null, () => this.#isCalm || act())
     const missRate = rates.pick([0, 0, 0.7])
     scene.isAnswerMissed = () => !this.#isCalm && world.random('probes').is(missRate)
-    this.#show(rates.pick(this.#phone), rates)
+    if (world.now < this.#idleUntil) this.#pause(rates.pick(tabs), rates)
+    else this.#show(rates.pick(this.#phone), rates)
     fault('switch', 0.4, (random) => this.#show(random.pick(this.#phone), random))
     fault('wake', 0.4, (random) => scene.wake(random.pick(tabs)))
     fault('split', 0.2, (random) => scene.hide(random.pick(this.#phone), false))

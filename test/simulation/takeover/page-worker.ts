@@ -95,6 +95,7 @@ export class PageWorker extends EventTarget {
         throw new KeeperError('ConnectionLoss', 'This replica cannot handle requests at the moment.')
     },
     answerOffline: (packets) => packets.map((packet) => this.#running.replica.answerOffline(packet)),
+    stir: () => this.#running.replica.stir(),
     pageHidden: (hidden) => this.#running.node.hide(hidden),
     holdsSession: (session) => this.#worker?.siblings?.ignore(sessionLock(ENSEMBLE, session)),
     keepSession: (session, hasHolds, confirmedAt) => {
@@ -115,6 +116,7 @@ export class PageWorker extends EventTarget {
   async #isSilent(session: string): Promise<boolean> {
     const { world, workers } = this.#scene
     const began = this.#now
+    this.#running.replica.stir()
     for (let waited = 0; waited < PROBE_MS; waited += TICK_MS) {
       const other = this.#answerers.get(session)
       if (other !== undefined && workers.includes(other) && !other.frozen) return false
@@ -123,12 +125,13 @@ export class PageWorker extends EventTarget {
     return extendUptime(this.#uptime, this.#now).since <= began
   }
 
-  async #start({ formerSessions = [] }: StartOptions): Promise<Started> {
+  async #start({ formerSessions = [], mayBeStopped }: StartOptions): Promise<Started> {
     const scene = this.#scene
     const node = await new Promise<Node>((started) => {
       this.#worker = scene.open(this.#tab, {
         started: (running) => {
           this.#run(running)
+          this.#running.replica.pageSession.mayBeStopped = mayBeStopped === true
           started(running)
         },
         changed: (state) => {
@@ -178,7 +181,12 @@ export class PageWorker extends EventTarget {
     platform.every(TICK_MS, () => {
       this.#uptime = extendUptime(this.#uptime, this.#now)
       if (wakesPage(replica.peer, ++ticks))
-        this.#post({ kind: 'tick', hasSibling: hasSibling(replica, node.options.browser), uptime: this.#uptime })
+        this.#post({
+          kind: 'tick',
+          hasSibling: hasSibling(replica, node.options.browser),
+          uptime: this.#uptime,
+          lull: node.lull,
+        })
     })
     platform.every(REPEAT_MS, () => deadSessions.repeat())
   }

@@ -16,6 +16,8 @@ export interface Site {
   readonly storage: SharedStorage
   readonly answerers: Answerers
   readonly entries: Entry[]
+  /** While this is true, the pages make no regular calls, so that a lull begins. */
+  isIdle: boolean
   /** Returns the virtual time, with a fraction that grows with each call. */
   now(): number
 }
@@ -167,7 +169,7 @@ export class Page {
     const random = this.#world.random('rounds')
     if (random.is(0.5)) this.compete()
     for (;;) {
-      await this.#round()
+      if (!this.#site.isIdle) await this.#round()
       const pause = random.int(500, this.#window.isHidden ? 4000 : 1000)
       await new Promise<void>((resolve) => this.#world.after(pause, this.#window, resolve))
     }

@@ -173,6 +173,7 @@ export class Scene {
   stop(tab: Tab): void {
     if (tab.isStopped) return
     this.say(`stop ${tab.name}`)
+    if (tab.worker?.node?.lull) this.count('stopped-in-a-lull')
     tab.isStopped = true
     tab.worker?.stop()
     const node = tab.worker?.node
@@ -229,6 +230,7 @@ export class Scene {
       ...{ snapshotEvery: 50, historyEntriesMax: 20_000, observersMax: 8, handoverAfterHidden: 3000 },
       diskFaults: { latency: this.world.random('disks').pick([1, 3, 15]), stall: 0, failure: 0 },
       browser: tab.device.browser,
+      lulls: true,
       onWrite: () => this.stepTaken(tab, 'write'),
       makeServer: () => (this.#hasSessions ? new Server() : this.#syncingServer(worker.id)),
       onBroken: (cause) => this.breaks(cause),

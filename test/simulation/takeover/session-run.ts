@@ -18,7 +18,7 @@ import { SharedStorage } from './page-window.ts'
 import { Scene, type Tab } from './scene.ts'
 
 const RULES: Rules = { sessionTimeout: SESSION_TIMEOUT, stopsTabs: true, blocksVoters: false }
-const ACTIONS = ['switch', 'switch', 'switch', 'open', 'browse', 'block', 'put away', 'visit'] as const
+const ACTIONS = ['switch', 'switch', 'switch', 'open', 'browse', 'block', 'put away', 'visit', 'idle', 'idle'] as const
 const ACTIONS_IN_A_RUN = 5
 const TABS_MAX = 4
 /** A tab needs a second each to run, to read the records and to probe. In milliseconds. */
@@ -60,7 +60,15 @@ export class SessionRun {
       latest = Math.max(world.now, latest + 1 / 1024)
       return latest
     }
-    this.#site = { scene, code: await pageCode(), storage: new SharedStorage(), answerers: new Map(), entries: [], now }
+    this.#site = {
+      scene,
+      code: await pageCode(),
+      storage: new SharedStorage(),
+      answerers: new Map(),
+      entries: [],
+      isIdle: false,
+      now,
+    }
     scene.evictedWhileRunning = (id) => {
       const page = this.#pages.find(({ tab }) => tab.worker?.id === id)
       if (page !== undefined) this.#site.entries.push({ page: page.name, at: now(), kind: 'note', text: 'evicted' })
@@ -170,6 +178,27 @@ export class SessionRun {
       await this.#scene.until(ms)
       await this.#untilWritten(busy)
       this.#stopSoon(busy, random)
+    },
+    // Nothing happens, while a hidden page that still runs is stopped or blocked in a lull.
+    idle: async (random) => {
+      const hidden = this.#visible
+      await this.#untilWritten(hidden)
+      hidden.compete()
+      this.#showOther(random)
+      this.#stops.delete(hidden)
+      await this.#untilWritten(this.#visible)
+      await this.#untilWritten(hidden)
+      this.#site.isIdle = true
+      await this.#scene.until(random.int(3000, 9000))
+      const ms = random.int(SESSION_TIMEOUT - 3000, SESSION_TIMEOUT + 8000)
+      const isBlocked = random.is(0.4)
+      if (isBlocked && hidden.tab.worker?.node?.lull) this.#scene.count('blocked-in-a-lull')
+      if (isBlocked) hidden.block(ms)
+      else this.#stop(hidden, false)
+      await this.#scene.until(isBlocked ? ms + 100 : random.pick([ms, random.int(100, 4000)]))
+      this.#site.isIdle = false
+      if (this.#pages.includes(hidden)) this.#show(hidden, random)
+      await this.#untilWritten(this.#visible)
     },
     'put away': async (random) => {
       const page = await this.#putAway(random, { isOnly: true })

@@ -99,6 +99,7 @@ export class PausesRun {
     const first = random.pick(scene.nodes)
     if (random.is(0.5)) absences.set(first, 'leave')
     const coming = scene.nodes.filter((node) => node === first || random.is(0.25))
+    if (first.lull > 0) scene.count('pause-in-a-lull')
     for (const [node, how] of absences) this.#leave(node, how, coming.includes(node) ? ms : ms + 30_000, random)
     const restartAt = random.is(0.25) ? random.int(0, ms) : null
     await scene.pass(restartAt ?? 0)

@@ -322,6 +322,7 @@ export class Scene {
     if (alone.frozen) this.thaw(alone)
     await this.pass(random.pick([0, 0, 1000, 5000]))
     this.say(`only ${alone.id} is left`)
+    if (alone.lull > 0) this.count('left-alone-in-a-lull')
     for (const node of this.nodes) {
       if (node === alone) continue
       const how = random.pick(['crash', 'leave', 'freeze'] as const)
@@ -423,6 +424,7 @@ export class Scene {
       phone: false,
       handoverAfterHidden: 3000,
       lies: false,
+      lulls: true,
       onWrite: () => undefined,
       makeServer: () => this.#rules.makeServer(node),
       truth: null,
@@ -455,8 +457,8 @@ export class Scene {
     const writes = this.world.random('writes')
     const node = this.nodes.length > 0 ? writes.pick(this.nodes) : undefined
     if (node !== undefined && !node.frozen) this.asks(node, writes)
-    // Now and then nothing is written for a moment.
-    const pause = writes.is(0.02) ? 1500 + writes.exp(1000) : writes.exp(100)
+    // Now and then nothing is written for a moment, or for long enough that a lull begins.
+    const pause = writes.is(0.02) ? writes.pick([1500, 1500, 3500]) + writes.exp(1000) : writes.exp(100)
     this.world.after(1 + pause, null, () => this.#write())
   }
 

@@ -30,7 +30,7 @@ test('a hold that follows an aborted one before the next tick starts from the la
 
 test.each([
   [1000, []],
-  [6000, [null]],
+  [7000, [null]],
 ])('a replica that ends %i ms after its last contact reports %j, even if it knows of no hold', async (ms, expected) => {
   const { time, tabs } = await threeVoters()
   const client = tabs[1].client()

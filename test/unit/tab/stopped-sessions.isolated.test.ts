@@ -45,7 +45,10 @@ async function hiddenPage({ isAlone = false } = {}) {
   const detector = new StopDetector()
   const others = (): string => marksOfOthers(ENSEMBLE).join()
   const look = (worker: Uptime | null, mayBeStopped = true) =>
-    detector.look({ session, timeout: TIMEOUT, mayBeStopped, isAlone, others }, worker)
+    detector.look(
+      { session, timeout: TIMEOUT, mayBeStopped, isAlone, others, lull: 0, renewed: () => undefined },
+      worker,
+    )
   look(null)
   return { session, look, show: () => look(null, false) }
 }
@@ -57,6 +60,7 @@ async function otherPage(ms: number, isSilent = (): boolean => true): Promise<nu
   const times: number[] = []
   const replica = {
     isSilent: () => new Promise<void>((resolve) => setTimeout(resolve, PROBE_MS)).then(isSilent),
+    stir: async () => undefined,
     sessionEnded: async () => void times.push(Date.now()),
   }
   const sessions = new StoppedSessions(ENSEMBLE, replica, () => true)

@@ -96,6 +96,7 @@ export const messages: { readonly [K in Message['kind']]: fc.Arbitrary<Message> 
   ping: fc.record(
     {
       kind: kind('ping'),
+      lull: long,
       nonce: long,
       token: long,
       committed: zxid,
@@ -106,6 +107,7 @@ export const messages: { readonly [K in Message['kind']]: fc.Arbitrary<Message> 
   ),
   pong: fc.record({
     kind: kind('pong'),
+    lull: long,
     nonce: long,
     token: long,
     touched: bytes,
@@ -125,6 +127,7 @@ export const messages: { readonly [K in Message['kind']]: fc.Arbitrary<Message> 
   diverged: fc.record({ kind: kind('diverged'), nonce: long, zxid, digest: fc.string({ maxLength: 16 }) }),
   quarantine: fc.record({ kind: kind('quarantine'), nonce: long }),
   readmit: fc.record({ kind: kind('readmit'), nonce: long }),
+  wake: fc.record({ kind: kind('wake') }),
   readmitted: fc.record({ kind: kind('readmitted'), nonce: long }),
   redirect: fc.record({ kind: kind('redirect'), nonce: long, leader: replica, to: fc.array(replica) }),
   refuse: fc.record({ kind: kind('refuse'), nonce: long, reason: fc.string({ maxLength: 100 }) }),

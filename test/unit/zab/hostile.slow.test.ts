@@ -124,6 +124,8 @@ const near = (state: string): fc.Arbitrary<Message> =>
           return { ...message, nonce, zxid: at }
         case 'regressed':
           return { ...message, acceptedEpoch: epoch, currentEpoch: epoch, zxid: at }
+        case 'wake':
+          return message
         case 'ping':
         case 'pong':
           return { ...message, nonce, token }

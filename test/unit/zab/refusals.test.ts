@@ -60,12 +60,13 @@ const MESSAGES: { readonly [K in Message['kind']]: Extract<Message, { kind: K }>
   readmit: { kind: 'readmit', nonce },
   readmitted: { kind: 'readmitted', nonce },
   redirect: { kind: 'redirect', nonce, leader: r(3), to: [] },
+  wake: { kind: 'wake' },
 }
 
 const TO_LEARNER = ['leaderInfo', 'ping', 'refuse', 'redirect', 'handOver']
 const TO_LEADER = ['followerInfo', 'pong']
 /** Messages that belong to no learner session. */
-const WITHOUT_SESSION = ['notification', 'regressed']
+const WITHOUT_SESSION = ['notification', 'regressed', 'wake']
 /** Which messages each state takes. All others are refused by name. */
 const LEGAL: Readonly<Record<string, readonly string[]>> = {
   'looking, settling': ['followerInfo'],
@@ -135,7 +136,7 @@ test.each(Object.keys(STATES))('%s: messages of another link or learner session 
     const { role } = subject.peer
     subject.tell({ kind: 'received', from: r(3), link: 77 as never, message })
     expect(subject.marks.at(-1)).toBe('stale-linkId-dropped')
-    if (message.kind !== 'notification' && message.kind !== 'followerInfo' && message.kind !== 'regressed') {
+    if ('nonce' in message && message.kind !== 'followerInfo') {
       subject.receive(3, { ...message, nonce: 99 })
       expect(subject.marks.at(-1)).toBe('stale-session-nonce-dropped')
     }

@@ -1,6 +1,6 @@
 // Judges a day with several people. The day's own checks judge rejections, holds and errors. Each
 // notice and each long wait also needs a cause, and the causes are counted.
-import { confirmEvery, disconnectedLimit } from '../../../../src/base/hold-timeouts.ts'
+import { confirmedWithin, disconnectedLimit } from '../../../../src/base/hold-timeouts.ts'
 import { checkPages, countExemptions, PROMISES, type Rules, timeOf, type Violations } from '../checks.ts'
 import type { Entry } from '../page.ts'
 import { type Disturbance, type History, isWriteSince } from './history.ts'
@@ -78,7 +78,7 @@ const REPORT_LAG_MS = 1000
  * must abort. A reconnection confirms the session, so there must have been none.
  */
 function wasCutOff(history: History, { page, at }: Entry, sessionTimeout: number): boolean {
-  const since = at - disconnectedLimit(sessionTimeout) + confirmEvery(sessionTimeout)
+  const since = at - disconnectedLimit(sessionTimeout) + confirmedWithin(sessionTimeout)
   const hasReconnected = history
     .of(page)
     .some((one) => one.kind === 'note' && one.text.startsWith('connected: ') && one.at > since && one.at < at)
