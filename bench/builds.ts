@@ -1,5 +1,5 @@
-// The builds that the benches `map`, `open` and `errors` measure. Set BASELINE to the `lib` folder
-// of another build, such as an earlier release, to compare it with today's.
+// The builds that the benches `map`, `open`, `idle` and `errors` measure. Set BASELINE to the `lib`
+// folder of another build, such as an earlier release, to compare it with today's.
 import { fileURLToPath } from 'node:url'
 import { buildPackage } from '../test/fixtures/prebuilt.ts'
 

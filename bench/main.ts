@@ -7,6 +7,7 @@ import { openTabs } from './ensemble.ts'
 import { benchErrors } from './errors.ts'
 import { benchFiles } from './files.ts'
 import { benchGatewayPages } from './gateway-pages.ts'
+import { benchIdle } from './idle.ts'
 import { benchLarge } from './large.ts'
 import { benchLargeValues } from './large-values.ts'
 import { benchLeaderChange } from './leader-change.ts'
@@ -82,6 +83,7 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   map: benchMap,
   errors: benchErrors,
   open: benchOpen,
+  idle: benchIdle,
   files: benchFiles,
   profile: benchProfile,
   members: benchMembers,

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { globSync, readdirSync, readFileSync } from 'node:fs'
 import type { Tab } from './browser.ts'
 
 interface Stat {
@@ -51,6 +51,33 @@ function readProc(pid: number, file: string): string {
   } catch {
     return ''
   }
+}
+
+/** What a thread has used since it began. */
+export interface ThreadUsage {
+  /** CPU time, in milliseconds. */
+  readonly cpu: number
+  /** How often it has gone to sleep, and so has had to be woken. */
+  readonly wakeUps: number
+}
+
+/**
+ * Returns the usage of each thread of a browser, by its id. It omits Chromium's toolbar and its
+ * memory statistics, which run in bursts whatever the pages do.
+ */
+export function threadsOf(root: number): ReadonlyMap<number, ThreadUsage> {
+  const threads = new Map<number, ThreadUsage>()
+  for (const pid of descendants(root).keys()) {
+    if (readProc(pid, 'cmdline').includes('--top-chrome-webui')) continue
+    for (const id of globSync('*', { cwd: `/proc/${pid}/task` })) {
+      const status = readProc(pid, `task/${id}/status`)
+      const sleeps = /^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1]
+      const nanoseconds = Number.parseInt(readProc(pid, `task/${id}/schedstat`), 10)
+      if (sleeps === undefined || Number.isNaN(nanoseconds) || /^Name:\s+MemoryInfra/.test(status)) continue
+      threads.set(Number(id), { cpu: nanoseconds / 1e6, wakeUps: Number(sleeps) })
+    }
+  }
+  return threads
 }
 
 /** The processor time of a process's first thread, in hundredths of a second. */
