@@ -1,24 +1,41 @@
+import { isChromium } from '../base/engine.ts'
 import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
 import { liveDatabases } from '../storage/forgotten.ts'
 import { lockRequests } from '../storage/lock-requests.ts'
-import { freeSpace } from '../storage/room.ts'
+import { freeSpace, hasRoom } from '../storage/room.ts'
 import { FolderStore } from './folder-store.ts'
 import type { HostParts } from './host.ts'
 import { databaseStore } from './indexeddb-store.ts'
-import { privateFolder, quotaLeft } from './opfs-folder.ts'
+import { hasSyncAccess, privateFolder, quotaLeft } from './opfs-folder.ts'
+import { type Place, pairedStore } from './paired-store.ts'
 import { withRecentFiles } from './recent-files.ts'
-import { reservingDraft } from './reserving-draft.ts'
-import { type FileStore, idsOf } from './store.ts'
+import { reserveGuard, reservingDraft } from './reserving-draft.ts'
+import { COPIED_MAX, type FileStore, idsOf } from './store.ts'
 
 const NAME = 'tabkeeper-files'
 
+const measure = (wanted: number): Promise<number> => freeSpace(wanted, wanted)
+
+/** Chooses where a new file of `size` bytes is written. docs/decisions/0081 gives the reasons. */
+async function placeOf(size: number, logReserve: () => number): Promise<Place> {
+  if (!hasSyncAccess()) return 'database'
+  // Only Chromium is known not to flush the name of a new file in the OPFS.
+  if (!isChromium()) return 'folder'
+  // A reader of a large file needs it in the OPFS, or its Blob would be assembled in memory. The
+  // second copy must leave space for another such file.
+  return size > COPIED_MAX && (await hasRoom(3 * size + logReserve())) ? 'both' : 'database'
+}
+
 /**
- * Opens the file store of one ensemble: in the origin private file system, or else in IndexedDB.
- * All pages of this browser share it. Only dedicated workers can write to it.
+ * Opens the file store of one ensemble, in IndexedDB and in the origin private file system (OPFS).
+ * All pages and service workers of this browser share it.
  */
-async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
+async function storeOf(ensemble: EnsembleId, logReserve: () => number): Promise<FileStore> {
+  const database = databaseStore(`${NAME}/${ensemble}`, quotaLeft, reserveGuard(measure, logReserve))
   const folder = await privateFolder([NAME, ensemble])
-  return folder === null ? databaseStore(`${NAME}/${ensemble}`, quotaLeft) : withRecentFiles(new FolderStore(folder))
+  return withRecentFiles(
+    folder === null ? database : pairedStore(database, new FolderStore(folder), (size) => placeOf(size, logReserve)),
+  )
 }
 
 /**
@@ -34,12 +51,12 @@ async function withAncestors(logReserve: () => number, ensemble: EnsembleId, for
   // The third segment of a replica's database name is the id of its ensemble.
   const held = (await liveDatabases()).map((name) => name.split('/')[2]).filter(isEnsembleId)
   const ids = new Set([ensemble, former, ...held.filter((id) => families.includes(familyOf(id)))])
-  const stores = await Promise.all([...ids].map(storeOf))
+  const stores = await Promise.all([...ids].map((id) => storeOf(id, logReserve)))
   const [own] = stores as [FileStore]
   return {
     find: async (id, purpose) =>
       (await Promise.all(stores.map((store) => store.find(id, purpose)))).find(Boolean) ?? null,
-    draft: reservingDraft(own, (wanted) => freeSpace(wanted, wanted), logReserve),
+    draft: reservingDraft(own, measure, logReserve),
     ids: async () => (await Promise.all(stores.map(idsOf))).flat(),
     remove: async (id) => void (await Promise.all(stores.map((store) => store.remove(id)))),
     list: async () => (await Promise.all(stores.map((store) => store.list()))).flat(),

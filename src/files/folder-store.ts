@@ -1,8 +1,15 @@
 import { equalBytes, utf8 } from '../base/bytes.ts'
-import { KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
 import { DIGEST_BYTES, pieceCount, pieceSpan } from './pieces.ts'
-import { type Draft, type FileStore, type FindPurpose, type HeldFile, noRoom, type StoredFile } from './store.ts'
+import {
+  type Draft,
+  type FileStore,
+  type FindPurpose,
+  type HeldFile,
+  noRoom,
+  notStored,
+  type StoredFile,
+} from './store.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 type Soon<T> = T | Promise<T>
@@ -201,16 +208,11 @@ class FolderDraft implements Draft {
   }
 }
 
-/**
- * Runs a disk operation, and converts its error to QuotaExceeded or StorageFailed. `missing` is the
- * number of bytes to report for QuotaExceeded, or 0 if unknown.
- */
+/** Runs a disk operation, and converts its error with `notStored`. */
 async function stored<T>(act: () => Soon<T>, missing = 0): Promise<T> {
   try {
     return await act()
   } catch (error) {
-    const { name, code } = error as { readonly name?: unknown; readonly code?: unknown }
-    if (name === 'QuotaExceededError' || code === 'ENOSPC') throw noRoom(missing)
-    throw new KeeperError('StorageFailed', `A file could not be stored: ${String(error)}`, { cause: error })
+    throw notStored(error, missing)
   }
 }

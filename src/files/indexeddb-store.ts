@@ -1,10 +1,15 @@
 import { type IDBPDatabase, type IDBPTransaction, openDB } from 'idb'
+import { concat } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
-import { KeeperError } from '../base/errors.ts'
+import { isWebKit } from '../base/engine.ts'
+import { hasCode, KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
 import { oneAtATime, retryAborted, transact } from '../base/transactions.ts'
-import { pieceCount } from './pieces.ts'
-import { type Draft, type FileStore, type HeldFile, noRoom, type StoredFile } from './store.ts'
+import { databaseNames } from '../storage/forgotten.ts'
+import { pieceCount, pieceSpan, release } from './pieces.ts'
+import { type Draft, type FileStore, type HeldFile, noRoom, notStored, type StoredFile } from './store.ts'
+
+type Bytes = Uint8Array<ArrayBuffer>
 
 /** The metadata of one file. Its pieces are in a separate object store, keyed by id and index. */
 interface FileEntry {
@@ -13,16 +18,19 @@ interface FileEntry {
   readonly digests: ArrayBuffer | null
 }
 
-/**
- * A FileStore in IndexedDB, for browsers without an origin private file system. Files are split
- * into *pieces* of a fixed size. The pieces are stored as ArrayBuffers, because IndexedDB in some
- * of those browsers rejects or loses Blobs. `room` returns the free space in bytes.
- */
-export function databaseStore(name: string, room: () => Promise<number>): FileStore {
+/** The requests of one transaction. They must all be made before the function returns. */
+type Requests<Mode extends IDBTransactionMode, T> = (tx: IDBPTransaction<unknown, string[], Mode>) => Promise<T>
+
+/** How many pieces one transaction writes or reads. A photo needs a single one. */
+const BATCH = 8
+
+/** The key range of all pieces of a file. In IndexedDB keys, arrays sort after all numbers. */
+const allOf = (id: string): IDBKeyRange => IDBKeyRange.bound([id], [id, []])
+
+/** Returns functions that run transactions on the database. Only `write` creates it. */
+function connect(name: string) {
   let opened: Promise<IDBPDatabase> | null = null
-  /**
-   * Makes the next call reopen the database, after a failure or after the browser has closed it.
-   */
+  /** Makes the next call reopen the database, after a failure or after it was closed. */
   const openAgain = (): void => {
     opened = null
   }
@@ -35,87 +43,189 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
           db.createObjectStore('files')
           db.createObjectStore('pieces')
         },
+        // A service worker outlives its keeper, and its connection must not block a sign-out.
+        blocking(_from, _to, { target }) {
+          ;(target as IDBDatabase).close()
+          openAgain()
+        },
         terminated: openAgain,
       })
       opened.catch(openAgain)
     }
     return opened
   }
-  const schedule = oneAtATime()
-  /**
-   * Runs one transaction at a time, because a reload during two can lock the database in WebKit.
-   */
-  const inTurn = <Mode extends IDBTransactionMode, T>(
-    mode: Mode,
-    act: (tx: IDBPTransaction<unknown, string[], Mode>) => Promise<T>,
-  ): Promise<T> =>
-    schedule(async () => {
-      const db = await retryAborted(open)
-      return transact(() => db.transaction(['files', 'pieces'], mode), act)
-    })
-  const ofPiece = (id: string, index: number): IDBValidKey => [id, index]
-  /** The key range of all pieces of a file. In IndexedDB keys, arrays sort after all numbers. */
-  const allOf = (id: string): IDBKeyRange => IDBKeyRange.bound([id], [id, []])
-  const entryOf = (id: string): Promise<FileEntry | undefined> =>
-    inTurn('readonly', (tx) => tx.objectStore('files').get(id))
-  const pieceOf = async (id: string, index: number): Promise<Uint8Array<ArrayBuffer>> =>
-    new Uint8Array((await inTurn('readonly', (tx) => tx.objectStore('pieces').get(ofPiece(id, index)))) ?? 0)
+  // One transaction runs at a time, because a reload during two can lock the database in WebKit.
+  const inTurn = oneAtATime()
+  const run = async <Mode extends IDBTransactionMode, T>(mode: Mode, requests: Requests<Mode, T>): Promise<T> => {
+    const db = await retryAborted(open)
+    return transact(
+      // Every write is strict, because Chromium flushes a large value only in its own transaction.
+      () => db.transaction(['files', 'pieces'], mode, { durability: 'strict' }),
+      (tx) => {
+        const result = requests(tx)
+        // The browser then finishes without this thread, so a stopped tab does not block others.
+        if (!isWebKit()) tx.commit()
+        return result
+      },
+    )
+  }
+  return {
+    write: <T>(requests: Requests<'readwrite', T>): Promise<T> => inTurn(() => run('readwrite', requests)),
+    /** Resolves with undefined if there is no database, whose creation would fail on a full disk. */
+    ifExists: <Mode extends IDBTransactionMode, T>(mode: Mode, requests: Requests<Mode, T>): Promise<T | undefined> =>
+      inTurn(async () => (opened !== null || (await databaseNames()).includes(name) ? run(mode, requests) : undefined)),
+  }
+}
 
-  const put = async (store: 'files' | 'pieces', value: unknown, key: IDBValidKey): Promise<void> => {
-    try {
-      await inTurn('readwrite', (tx) => tx.objectStore(store).put(value, key))
-    } catch (error) {
-      if ((error as { readonly name?: unknown }).name === 'QuotaExceededError') throw noRoom(0)
-      throw new KeeperError('StorageFailed', `A file could not be stored: ${String(error)}`, { cause: error })
+/**
+ * A FileStore in IndexedDB. A finished file survives a power cut. Its *pieces* are stored as
+ * ArrayBuffers, because WebKit rejects or loses Blobs, and Chromium frees the space of a Blob that
+ * was read only after a garbage collection.
+ *
+ * `room` returns the free space in bytes. IndexedDB cannot reserve space, so `admit` is awaited
+ * before each write, with its bytes, and may refuse it.
+ */
+export function databaseStore(
+  name: string,
+  room: () => Promise<number>,
+  admit: (bytes: number) => Promise<void> = async () => undefined,
+): FileStore {
+  const { write, ifExists } = connect(name)
+  // A write must have taken its space before the next one is admitted.
+  const inTurn = oneAtATime()
+
+  /** Returns the stored ones of `count` pieces, starting at `first`, in one buffer. */
+  const piecesOf = async (id: string, first: number, count: number): Promise<Bytes> => {
+    const range = IDBKeyRange.bound([id, first], [id, first + count - 1])
+    const buffers: ArrayBuffer[] | undefined = await ifExists('readonly', (tx) =>
+      tx.objectStore('pieces').getAll(range),
+    )
+    return joined((buffers ?? []).map((buffer) => new Uint8Array(buffer)))
+  }
+
+  const storedFile = async (id: string, size: number, digests: Bytes, isReadAhead: boolean): Promise<StoredFile> => {
+    const read = async (first: number, count: number): Promise<Bytes> => {
+      const bytes = await piecesOf(id, first, count)
+      if (bytes.length !== pieceSpan(size, first + count - 1)[1] - pieceSpan(size, first)[0])
+        throw new KeeperError('NoNode', 'The file was removed while it was read.')
+      return bytes
+    }
+    const bytes = isReadAhead ? await read(0, BATCH) : undefined
+    return {
+      size,
+      digests,
+      bytes,
+      read: async (index) => bytes?.slice(...pieceSpan(size, index)) ?? read(index, 1),
+      async blob() {
+        if (bytes !== undefined) return new Blob([bytes])
+        // Wrapping each batch in a Blob moves it out of this thread's memory before the next one
+        // is read.
+        const parts: Blob[] = []
+        for (let first = 0; first < pieceCount(size); first += BATCH) parts.push(new Blob([await read(first, BATCH)]))
+        return new Blob(parts)
+      },
     }
   }
 
+  /** Stores a file's entry and some of its pieces atomically, and frees the pieces' memory. */
+  const put = (id: string, entry: FileEntry, pieces: ReadonlyMap<number, Bytes>): Promise<void> =>
+    inTurn(async () => {
+      await admit([...pieces.values()].reduce((sum, { length }) => sum + length, 0))
+      await write((tx) =>
+        Promise.all([
+          tx.objectStore('files').put(entry, id),
+          ...[...pieces].map(([index, { buffer }]) => tx.objectStore('pieces').put(buffer, [id, index])),
+        ]),
+      ).catch((error: unknown) => Promise.reject(notStored(error)))
+      release(...pieces.values())
+    })
+
   return {
-    async find(id): Promise<StoredFile | null> {
-      const entry = await entryOf(id)
+    async find(id, purpose): Promise<StoredFile | null> {
+      const entry: FileEntry | undefined = await ifExists('readonly', (tx) => tx.objectStore('files').get(id))
       if (entry === undefined || entry.digests === null) return null
-      const { size, digests } = entry
-      const read = (index: number) => pieceOf(id, index)
-      return {
-        size,
-        digests: new Uint8Array(digests),
-        read,
-        async blob() {
-          // Wrapping each piece in a Blob moves it out of this thread's memory before the next one
-          // is read.
-          const parts: Blob[] = []
-          for (let i = 0; i < pieceCount(size); i++) parts.push(new Blob([await read(i)]))
-          return new Blob(parts)
-        },
-      }
+      const isReadAhead = purpose !== 'lookup' && pieceCount(entry.size) <= BATCH
+      return storedFile(id, entry.size, new Uint8Array(entry.digests), isReadAhead).catch((error: unknown) => {
+        if (hasCode(error, 'NoNode')) return null
+        throw error
+      })
     },
-    // Starts or resumes writing a file. Rejects with QuotaExceeded (`noRoom`) if it does not fit.
     async draft(id, size): Promise<Draft> {
-      const had = await inTurn('readonly', (tx) => tx.objectStore('pieces').count(allOf(id)))
-      const missing = size - had * LIMITS.filePieceBytes - (await room())
+      const had = (await ifExists('readonly', (tx) => tx.objectStore('pieces').count(allOf(id)))) ?? 0
+      const unallocated = Math.max(0, size - had * LIMITS.filePieceBytes)
+      // Measuring takes longer than storing a small file, whose only write fails just as safely.
+      const missing = pieceCount(size) > BATCH ? unallocated - (await room()) : 0
       if (missing > 0) throw noRoom(missing)
-      await put('files', { size, digests: null } satisfies FileEntry, id)
-      return {
+      return batchingDraft({
         isNew: had === 0,
-        read: (index) => pieceOf(id, index),
-        write: (index, bytes) => put('pieces', bytes.slice().buffer, ofPiece(id, index)),
-        finish: (digests) => put('files', { size, digests: digests.slice().buffer } satisfies FileEntry, id),
-        close: async () => undefined,
-      }
+        unallocated,
+        read: (index) => piecesOf(id, index, 1),
+        put: (pieces, digests) => put(id, { size, digests }, pieces),
+      })
     },
     async remove(id) {
-      await inTurn('readwrite', (tx) =>
+      await ifExists('readwrite', (tx) =>
         Promise.all([tx.objectStore('files').delete(id), tx.objectStore('pieces').delete(allOf(id))]),
       )
     },
     async list(): Promise<readonly HeldFile[]> {
       // One transaction, so that no file is removed between reading the keys and the sizes.
-      const [ids, entries] = await inTurn('readonly', (tx) => {
+      const found = await ifExists('readonly', (tx) => {
         const files = tx.objectStore('files')
         return Promise.all([files.getAllKeys(), files.getAll() as Promise<FileEntry[]>])
       })
+      const [ids, entries] = found ?? [[], []]
       return ids.map((id, i) => ({ id: String(id), bytes: entries[i]?.size ?? 0 }))
     },
+    ids: async () => ((await ifExists('readonly', (tx) => tx.objectStore('files').getAllKeys())) ?? []).map(String),
     room,
+  }
+}
+
+/** Concatenates the pieces, which the caller must not use again. */
+function joined(pieces: readonly Bytes[]): Bytes {
+  if (pieces.length === 1) return pieces[0] as Bytes
+  const bytes = concat(pieces)
+  release(...pieces)
+  return bytes
+}
+
+interface DraftParts extends Pick<Draft, 'isNew' | 'read'> {
+  /** The bytes of the file that are not stored yet. */
+  readonly unallocated: number
+  /** Stores pieces by their indexes. With `digests`, the same transaction completes the file. */
+  readonly put: (pieces: ReadonlyMap<number, Bytes>, digests: ArrayBuffer | null) => Promise<void>
+}
+
+/** A draft that collects pieces in memory, and stores BATCH of them together. */
+function batchingDraft({ isNew, unallocated, read, put }: DraftParts): Draft {
+  let batch = new Map<number, Bytes>()
+  /** The last write. After a failure no other follows, so a file with a gap is never completed. */
+  let written = Promise.resolve()
+  const flush = (digests: ArrayBuffer | null): Promise<void> => {
+    const pieces = batch
+    batch = new Map()
+    written = written.then(async () => {
+      await put(pieces, digests)
+      unallocated = Math.max(0, unallocated - pieces.size * LIMITS.filePieceBytes)
+    })
+    return written
+  }
+  return {
+    isNew,
+    unallocated: () => unallocated,
+    read: async (index) => batch.get(index)?.slice() ?? written.then(() => read(index)),
+    async write(index, bytes) {
+      // A full batch waits for one more piece, so that `finish` needs no transaction of its own.
+      const flushed = batch.size === BATCH ? flush(null) : undefined
+      batch.set(index, bytes.slice())
+      await flushed
+    },
+    finish: (digests) => flush(digests.slice().buffer),
+    async close() {
+      // If this write fails, the next draft only has more pieces to fetch.
+      await (batch.size > 0 ? flush(null) : written).catch(swallow())
+      unallocated = 0
+    },
   }
 }

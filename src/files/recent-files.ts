@@ -55,6 +55,7 @@ export function withRecentFiles(store: FileStore): FileStore {
       let content: Bytes | undefined
       return {
         isNew: draft.isNew,
+        unallocated: draft.unallocated,
         read: (index) => draft.read(index),
         write: (index, bytes) => draft.write(index, bytes),
         adopt(bytes) {

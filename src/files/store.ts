@@ -30,6 +30,9 @@ export interface FileStore {
 export const idsOf = async (store: FileStore): Promise<readonly string[]> =>
   store.ids?.() ?? (await store.list()).map(({ id }) => id)
 
+/** The largest file of which a reader in a browser gets a copy, in bytes. */
+export const COPIED_MAX: number = 64 * 1024 * 1024
+
 export interface HeldFile {
   readonly id: string
   readonly bytes: number
@@ -61,6 +64,11 @@ export interface Draft {
    */
   readonly isNew: boolean
   /**
+   * Returns the bytes that this draft has yet to take from the free space, and 0 once it is closed.
+   * A draft that has reserved its space lacks this method.
+   */
+  readonly unallocated?: (() => number) | undefined
+  /**
    * Reads the bytes at a piece's position. The caller must check their digest, because the piece
    * may never have been written.
    */
@@ -78,6 +86,16 @@ export interface Draft {
   finish(digests: Uint8Array<ArrayBuffer>): Promise<void>
   /** Stops writing. Idempotent. The pieces that were written stay for the next draft. */
   close(): Promise<void>
+}
+
+/**
+ * Converts the error of a write to QuotaExceeded or StorageFailed. `missing` is the number of bytes
+ * to report for QuotaExceeded, or 0 if unknown.
+ */
+export function notStored(error: unknown, missing = 0): KeeperError {
+  const { name, code } = error as { readonly name?: unknown; readonly code?: unknown }
+  if (name === 'QuotaExceededError' || code === 'ENOSPC') return noRoom(missing)
+  return new KeeperError('StorageFailed', `A file could not be stored: ${String(error)}`, { cause: error })
 }
 
 const UNITS = ['bytes', 'kB', 'MB', 'GB'] as const

@@ -227,14 +227,13 @@ test('without space the old secret stays valid; with space the old log goes, and
 
   const folders = await page.evaluate(async () => {
     await window.tabkeeper.Keeper.forget({ ensemble: 'notes', force: true })
+    const root = await navigator.storage.getDirectory()
     const names: string[] = []
-    for await (const name of (
-      await (await navigator.storage.getDirectory()).getDirectoryHandle('tabkeeper-files')
-    ).keys())
+    for await (const name of (await root.getDirectoryHandle('tabkeeper-files', { create: true })).keys())
       names.push(name)
     return names
   })
-  expect([...folders, ...(await databases(/notes/))]).toEqual([])
+  expect([...folders, ...(await databases(/notes|tabkeeper-files/))]).toEqual([])
 })
 
 test("after a group's secret has changed, each of its pages has a way to continue", async ({

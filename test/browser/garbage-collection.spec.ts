@@ -20,7 +20,8 @@ test('files are stored and read although garbage is collected while they are ope
     chromium.launchPersistentContext(info.outputPath('profile'), {
       executablePath,
       env: { ...process.env, ...env },
-      args: [...chromiumArgs(), '--js-flags=--expose-gc'],
+      // An unknown engine writes its new files to the origin private file system.
+      args: [...chromiumArgs(), '--js-flags=--expose-gc', '--user-agent=Unknown'],
     }),
   )
   try {
@@ -41,6 +42,7 @@ test('files are stored and read although garbage is collected while they are ope
       return (await job.result({ timeout: 90_000 })).join('')
     })
     expect(text).toBe('collected')
+    expect(await page.evaluate(async () => JSON.stringify(await indexedDB.databases()))).not.toContain('-files')
   } finally {
     await context.close()
   }

@@ -57,11 +57,11 @@ test('new inputs and results are not read back from disk, but are there after a 
   const [page] = (await tabs(1)) as [Page]
   await open(page, 'recent')
   const countReads = `{
-    const { createSyncAccessHandle } = FileSystemFileHandle.prototype
+    const { getAll } = IDBObjectStore.prototype
     self.reads = 0
-    FileSystemFileHandle.prototype.createSyncAccessHandle = function (options) {
-      if (options?.mode === 'read-only') reads++
-      return createSyncAccessHandle.call(this, options)
+    IDBObjectStore.prototype.getAll = function (...query) {
+      if (this.name === 'pieces') reads++
+      return getAll.apply(this, query)
     }
   }`
   const reads = async (): Promise<number> =>

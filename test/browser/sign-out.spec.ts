@@ -46,6 +46,18 @@ const stored = ({ page }: Puppet, pattern: string): Promise<string[]> =>
     return names.filter((name) => new RegExp(source).test(name))
   }, pattern)
 
+/** Counts the records in the database of the user's files, which a frozen tab may keep open. */
+const fileRecords = ({ page }: Puppet, { id }: User): Promise<number> =>
+  page.evaluate(async (name) => {
+    if (!(await indexedDB.databases()).some((one) => one.name === name)) return 0
+    const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
+      new Promise((resolve) => request.addEventListener('success', () => resolve(request.result)))
+    const db = await resultOf(indexedDB.open(name))
+    const counts = [...db.objectStoreNames].map((store) => resultOf(db.transaction(store).objectStore(store).count()))
+    db.close()
+    return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
+  }, `tabkeeper-files/${id}`)
+
 const untilDeleted = (tab: Puppet, pattern: string) =>
   expect.poll(() => stored(tab, `${pattern}|forgotten`)).toEqual([])
 
@@ -176,7 +188,8 @@ test('beside a frozen tab, the user signs out, and returns by an invitation', as
     await frozen.freezeSilently()
 
     expect(await signOut(tab)).toEqual([expect.stringContaining('still on the disk')])
-    expect(await stored(tab, `tabkeeper-files/${user.id}|tabkeeper:groups`)).toEqual([])
+    expect(await stored(tab, `tabkeeper-files/${user.id}/|tabkeeper:groups`)).toEqual([])
+    expect(await fileRecords(tab, user)).toBe(0)
     await reload(tab)
     await expectEmpty(tab, user, await visit(tab, server.url))
 

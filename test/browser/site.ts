@@ -35,6 +35,7 @@ const MODULE_GROUPS: readonly (readonly string[])[] = [
     'test/integration/nemesis/jobs/worker.ts',
   ],
   ['test/browser/intruder.ts'],
+  ['test/browser/pages/file-store.ts', 'test/browser/pages/file-store-worker.ts'],
   ['workers/replica.ts'],
   [FAULTY_REPLICA],
 ]

@@ -116,8 +116,9 @@ test('a photo of 4 MB becomes a thumbnail in another tab, although the tab that 
   // A page may show a result for longer than the queue keeps its task.
   const later = working.evaluate(async ([id = '']) => {
     const thumbnail = await window.keeper.queue<Jobs>('photos').handle('thumbnail', id).result()
-    const root = await navigator.storage.getDirectory()
-    await root.removeEntry('tabkeeper-files', { recursive: true })
+    const { name } = (await indexedDB.databases()).find((one) => one.name?.startsWith('tabkeeper-files/')) ?? {}
+    if (name === undefined) throw new Error('No file is stored.')
+    await new Promise((resolve) => indexedDB.deleteDatabase(name).addEventListener('success', resolve))
     return window.digest(thumbnail)
   }, ids)
   expect(await later).toBe(expected[0])

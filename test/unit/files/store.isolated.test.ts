@@ -39,6 +39,8 @@ it('a database that could not be opened, or that the browser has closed, is open
   await expect(store.list()).rejects.toThrow()
   later.close()
   await deleteDB('again')
+  await (await store.draft('a', 0)).finish(new Uint8Array(0))
+  await store.remove('a')
   expect(await store.list()).toEqual([])
   forceCloseDatabase(openings.mock.results.at(-1)?.value.result)
   await expect.poll(() => store.list().catch(String)).toEqual([])

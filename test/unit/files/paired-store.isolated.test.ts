@@ -1,0 +1,183 @@
+import 'fake-indexeddb/auto'
+import { mkdtempSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { deleteDB } from 'idb'
+import { afterAll, afterEach, expect, it, vi } from 'vitest'
+import { LIMITS } from '../../../src/base/limits.ts'
+import { FolderStore } from '../../../src/files/folder-store.ts'
+import { databaseStore } from '../../../src/files/indexeddb-store.ts'
+import { type Place, pairedStore } from '../../../src/files/paired-store.ts'
+import { pieceCount, pieceSpan } from '../../../src/files/pieces.ts'
+import { reserveGuard, reservingDraft } from '../../../src/files/reserving-draft.ts'
+import { type Draft, type FileStore, idsOf } from '../../../src/files/store.ts'
+import { serverFolder } from '../../../src/node/gateway/file-folder.ts'
+import { NAMED_AFTER_MS } from '../../../src/storage/journal-files.ts'
+import { contentOf, digestsOf } from './content.ts'
+import { fileStoreContract } from './store.contract.ts'
+
+const PIECE = LIMITS.filePieceBytes
+const top = mkdtempSync(join(tmpdir(), 'tabkeeper-paired-'))
+afterAll(() => rm(top, { recursive: true }))
+afterEach(() => {
+  vi.useRealTimers()
+  vi.restoreAllMocks()
+})
+
+const ample = async (): Promise<number> => Number.POSITIVE_INFINITY
+let browsers = 0
+
+/** `worker` opens the browser's store in another worker, which writes to the given place. */
+function newBrowser() {
+  const name = `paired-${++browsers}`
+  const database = () => databaseStore(name, ample)
+  const folder = () => new FolderStore(serverFolder(join(top, name)))
+  const worker = (place: Place) => pairedStore(database(), folder(), async () => place)
+  return { name, database: database(), folder: folder(), worker }
+}
+
+async function fill(draft: Draft, size: number): Promise<void> {
+  const bytes = contentOf(size)
+  try {
+    for (let i = 0; i < pieceCount(size); i++) await draft.write(i, bytes.slice(...pieceSpan(size, i)))
+    await draft.finish(await digestsOf(bytes))
+  } finally {
+    await draft.close()
+  }
+}
+
+const write = async (store: FileStore, id: string, size = 10): Promise<void> => fill(await store.draft(id, size), size)
+
+for (const place of ['database', 'folder', 'both'] as const)
+  fileStoreContract(`a pair that writes to ${place}`, async () => {
+    const { worker } = newBrowser()
+    return { store: worker(place), again: () => worker(place) }
+  })
+
+it('a worker finds, counts and removes the files of every place', async () => {
+  const { worker, database, folder } = newBrowser()
+  const places = ['both', 'database', 'folder'] as const
+  const ids = ['0', '1', '2']
+  for (const [id, place] of places.entries()) await write(worker(place), `${id}`)
+  const store = worker('database')
+  expect((await idsOf(store)).toSorted()).toEqual(ids)
+  expect(await store.list()).toHaveLength(3)
+  for (const id of ids) {
+    expect((await store.find(id))?.size).toBe(10)
+    await store.remove(id)
+  }
+  expect([await database.list(), await folder.list()]).toEqual([[], []])
+})
+
+it.each(['its writer', 'another tab'])("%s removes a file's second copy once its name is durable", async (who) => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const { worker, database } = newBrowser()
+  await write(worker('both'), 'a')
+  const store = worker('both')
+  if (who === 'another tab') {
+    vi.clearAllTimers()
+    await idsOf(store)
+  }
+  await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS - 1)
+  expect(vi.getTimerCount()).toBe(1)
+  expect(await idsOf(database)).toEqual(['a'])
+  await vi.advanceTimersByTimeAsync(1)
+  vi.useRealTimers()
+  await expect.poll(() => idsOf(database), { timeout: 20_000 }).toEqual([])
+  expect((await store.find('a'))?.size).toBe(10)
+})
+
+it("the database's copy stays if the one in the folder is incomplete", async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const { database, folder } = newBrowser()
+  await (await folder.draft('a', 10)).close()
+  await write(database, 'a')
+  const lookups = vi.spyOn(folder, 'find')
+  const store = pairedStore(database, folder, async () => 'both')
+  await idsOf(store)
+  await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS)
+  expect(await lookups.mock.results[0]?.value).toBeNull()
+  expect((await store.find('a'))?.size).toBe(10)
+})
+
+it.each(['database', 'folder'] as const)('a piece that only the %s has is fetched again', async (place) => {
+  const { worker, [place]: store } = newBrowser()
+  const first = await worker('both').draft('a', 2 * PIECE)
+  await first.write(0, contentOf(PIECE))
+  await first.close()
+  const second = await store.draft('a', 2 * PIECE)
+  await second.write(1, contentOf(PIECE))
+  await second.close()
+  const third = await worker('both').draft('a', 2 * PIECE)
+  expect([(await third.read(0)).length, (await third.read(1)).length]).toEqual([PIECE, 0])
+  await third.close()
+})
+
+it('a file that continues in the database frees the space that it had reserved in the folder', async () => {
+  const { worker, folder } = newBrowser()
+  await (await folder.draft('a', 10)).close()
+  await write(worker('database'), 'a')
+  expect(await folder.list()).toEqual([])
+})
+
+it('only a write creates the database, and an open store does not block its deletion', async () => {
+  const { name, database } = newBrowser()
+  const exists = async () => (await indexedDB.databases()).some((one) => one.name === name)
+  await Promise.all([database.find('a'), database.list(), idsOf(database), database.remove('a')])
+  expect(await exists()).toBe(false)
+  await write(database, 'a')
+  await deleteDB(name)
+  expect([await database.list(), await exists()]).toEqual([[], false])
+})
+
+it.each([
+  [8, 1],
+  [9, 2],
+])('a file of %i pieces takes %i strict transactions, and is whole', async (pieces, count) => {
+  const { database } = newBrowser()
+  const transactions = vi.spyOn(IDBDatabase.prototype, 'transaction')
+  await write(database, 'a', pieces * PIECE)
+  const writes = transactions.mock.calls.filter(([, mode]) => mode === 'readwrite')
+  expect(writes.map(([, , options]) => options?.durability)).toEqual(Array(count).fill('strict'))
+  const blob = (await (await database.find('a'))?.blob()) as Blob
+  expect(Buffer.compare(await blob.bytes(), contentOf(pieces * PIECE))).toBe(0)
+})
+
+it('a file that is removed while it is read is not returned in part', async () => {
+  const { database } = newBrowser()
+  await write(database, 'a')
+  const file = await database.find('a', 'lookup')
+  await database.remove('a')
+  await expect(file?.blob()).rejects.toMatchObject({ code: 'NoNode' })
+  await expect(file?.read(0)).rejects.toMatchObject({ code: 'NoNode' })
+})
+
+it('a file whose space is taken meanwhile stops before the reserve, and is never completed', async () => {
+  let free = 0
+  const guard = reserveGuard(
+    async () => free,
+    () => 1000,
+  )
+  const store = databaseStore('guarded', ample, guard)
+  const draft = await store.draft('a', 9 * PIECE)
+  for (let i = 0; i < 8; i++) await draft.write(i, contentOf(PIECE))
+  free = 8 * PIECE + 999
+  await expect(draft.write(8, contentOf(PIECE))).rejects.toMatchObject({ code: 'QuotaExceeded' })
+  free = Number.POSITIVE_INFINITY
+  await expect(draft.finish(new Uint8Array(9 * 32))).rejects.toMatchObject({ code: 'QuotaExceeded' })
+  await draft.close()
+  expect(await store.list()).toEqual([])
+})
+
+it('the space that an open draft has yet to take is not promised to another one', async () => {
+  const draft = reservingDraft(
+    newBrowser().database,
+    async () => 10_000_000,
+    () => 0,
+  )
+  const first = await draft('a', 5_000_000)
+  await expect(draft('b', 5_000_000)).rejects.toMatchObject({ code: 'QuotaExceeded' })
+  await first.close()
+  await expect(draft('b', 5_000_000)).resolves.toMatchObject({ isNew: true })
+})
