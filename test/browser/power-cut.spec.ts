@@ -72,7 +72,8 @@ for (const size of [1_200_000, 68_000_000])
     chromiumHere,
     server,
   }, info) => {
-    if (spawnSync('strace', ['-V']).status !== 0) throw new Error('strace is missing (Debian: apt-get install strace).')
+    if (spawnSync('sh', ['-c', 'command -v strace']).status !== 0)
+      throw new Error('strace is missing (Debian: apt-get install strace).')
     const [before, after, traces, traced, photo] = ['before', 'after', 'traces', 'traced.sh', 'photo'].map((name) =>
       info.outputPath(name),
     ) as [string, string, string, string, string]

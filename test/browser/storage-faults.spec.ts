@@ -12,7 +12,7 @@ const loadFaults = (page: Page) =>
   page.evaluate("import('/test/browser/pages/storage-faults.ts').then((faults) => { window.faults = faults })")
 
 for (const { which, stride, isPrivate, where } of [
-  { which: 'each', stride: 1, isPrivate: false, where: 'a folder' },
+  { which: 'each', stride: 1, isPrivate: false, where: 'IndexedDB beside a folder' },
   { which: 'every third', stride: 3, isPrivate: true, where: 'IndexedDB' },
   { which: 'each', stride: 1, isPrivate: true, where: 'IndexedDB @slow' },
 ])
