@@ -2,7 +2,8 @@
 // that was made with the promise of a keeper finds that source only when the promise has resolved.
 import type { Keeper } from '../index.ts'
 import { keepEqual } from './keep-equal.ts'
-import { type Change, NO_VALUE, type SharedValue, unseen, type ValueState, withChanges } from './shared-value.ts'
+import { PendingChanges } from './pending-changes.ts'
+import { type Change, NO_VALUE, type SharedValue, unseen, type ValueState } from './shared-value.ts'
 import { asError, Source } from './source.ts'
 
 /** A change that has yet to be handed to its SharedValue. */
@@ -24,17 +25,23 @@ const waiting = new Set<Waiting>()
  * pending after a task holds up nothing.
  */
 export function inCallOrder(path: string, write: () => Promise<void>, isReady = (): boolean => true): Promise<void> {
-  if (isReady() && ![...waiting].some((other) => other.path === path && (other.isRecent || other.isReady())))
-    return write()
+  if (isReady() && !isHeldUp(path)) return write()
   return new Promise((resolve) => {
     const change = { path, isReady, start: () => resolve(write()), isRecent: true }
     waiting.add(change)
     if (isReady()) return
     setTimeout(() => {
-      change.isRecent = false
+      // The first timer serves all changes that were called before it.
+      if (!change.isRecent || !waiting.has(change)) return
+      for (const other of waiting) other.isRecent = false
       startReady()
     })
   })
+}
+
+function isHeldUp(path: string): boolean {
+  for (const other of waiting) if (other.path === path && (other.isRecent || other.isReady())) return true
+  return false
 }
 
 function startReady(): void {
@@ -63,7 +70,8 @@ export class PromisedValue extends Source<ValueState> {
   /** Why the keeper did not open. */
   #failure: Error | null = null
   /** The changes that are shown, but not handed over yet. */
-  #changes: readonly Change[] = []
+  readonly #changes = new PendingChanges<Change>()
+  #isHandingOver = false
 
   constructor(promise: PromiseLike<Keeper>, result: { keeper: Keeper | null }, path: string, hold: HoldShared) {
     super(NO_VALUE)
@@ -97,7 +105,7 @@ export class PromisedValue extends Source<ValueState> {
 
   /** See `SharedValue.write`. */
   write(change: Change): Promise<void> {
-    this.#changes = [...this.#changes, change]
+    this.#changes.add(change)
     const isReady = (): boolean => this.#shared !== null || this.#failure !== null
     const written = inCallOrder(this.#path, () => this.#handOver(change), isReady)
     this.#render()
@@ -106,18 +114,25 @@ export class PromisedValue extends Source<ValueState> {
 
   #handOver(change: Change): Promise<void> {
     const shared = this.#shared
-    this.#changes = this.#changes.slice(1)
+    this.#changes.removeOldest(1)
     if (shared === null) return Promise.reject(this.#failure)
     // Another store may have loaded the value, which the form that was mounting did not know.
     const isUnseen = change.kind === 'default' && !shared.state.isPending && shared.state.value !== undefined
-    return isUnseen ? Promise.reject(unseen(this.#path)) : shared.write(change)
+    if (isUnseen) return Promise.reject(unseen(this.#path))
+    // A change that moves to the shared value leaves the shown value as it is. Rendering after each
+    // one would apply all later changes again.
+    this.#isHandingOver = this.#changes.all.length > 0
+    const written = shared.write(change)
+    this.#isHandingOver = false
+    return written
   }
 
   #render(): void {
+    if (this.#isHandingOver) return
     const { value, isSaving, isPending, error } = this.#shared?.state ?? NO_VALUE
     this.show({
-      value: keepEqual(this.state.value, withChanges(value, this.#changes)),
-      isSaving: isSaving || this.#changes.length > 0,
+      value: keepEqual(this.state.value, this.#changes.applyTo(value)),
+      isSaving: isSaving || this.#changes.all.length > 0,
       isPending: isPending && this.#failure === null,
       error: this.#failure ?? error,
     })

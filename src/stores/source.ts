@@ -16,6 +16,8 @@ export const asError = (thrown: unknown): Error => (thrown instanceof Error ? th
  */
 export abstract class Source<S extends Standing> {
   readonly #listeners = new Set<() => void>()
+  /** One entry for each use. A pending write has no listener, so that a change costs it nothing. */
+  readonly #uses = new Set<object>()
   readonly #stop = new AbortController()
   #state: S
   #hasFailed = false
@@ -30,7 +32,7 @@ export abstract class Source<S extends Standing> {
 
   /** True if no component, other source or pending write uses this source. */
   get isIdle(): boolean {
-    return this.#listeners.size === 0
+    return this.#uses.size === 0
   }
 
   /** True if `follow` has rejected. The state then has its error, and is no longer updated. */
@@ -38,12 +40,15 @@ export abstract class Source<S extends Standing> {
     return this.#hasFailed
   }
 
-  listen(listener: () => void): void {
-    this.#listeners.add(listener)
-  }
-
-  unlisten(listener: () => void): void {
-    this.#listeners.delete(listener)
+  /** Counts as a use, and calls `listener` after each change, until the returned function is called. */
+  use(listener?: () => void): () => void {
+    const use = (): void => listener?.()
+    this.#uses.add(use)
+    if (listener !== undefined) this.#listeners.add(use)
+    return () => {
+      this.#uses.delete(use)
+      this.#listeners.delete(use)
+    }
   }
 
   start(): void {
@@ -122,7 +127,7 @@ export class SourceMap {
   hold<S extends Source<Standing>>(
     key: string,
     make: () => S,
-    listener: () => void = () => undefined,
+    listener?: () => void,
   ): readonly [S, release: () => void] {
     // The cast is safe because a key always maps to the same kind of source. Either the key starts
     // with the name of its hook, or the whole map holds only one kind of source.
@@ -133,8 +138,8 @@ export class SourceMap {
       source.start()
     }
     const used = source
-    used.listen(listener)
-    return [used, () => this.#release(key, used, listener)]
+    const endUse = used.use(listener)
+    return [used, () => this.#release(key, used, endUse)]
   }
 
   /**
@@ -142,8 +147,8 @@ export class SourceMap {
    * immediately resubscribes when StrictMode runs an effect twice, and when a component is
    * hot-reloaded or gets another React `key`.
    */
-  #release(key: string, source: Source<Standing>, listener: () => void): void {
-    source.unlisten(listener)
+  #release(key: string, source: Source<Standing>, endUse: () => void): void {
+    endUse()
     queueMicrotask(() => {
       if (!source.isIdle) return
       if (this.#sources.get(key) === source) this.#sources.delete(key)
