@@ -9,13 +9,15 @@ import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
 import { Opaque } from '../base/opaque.ts'
+import { parentOf } from '../base/paths.ts'
 import type { CallOptions, Data, NodeBytes, WatchNotice, ZnodeClient } from '../client/api.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
 import { acrossSessions, eventsAcrossSessions, untilSessionEnds } from '../client/retrying/across-sessions.ts'
 import { inKnownSession, repeatable } from '../client/retrying/after-stop.ts'
 import { nonce, type RecipeContext } from '../client/retrying/context.ts'
-import { childrenOf, dataOrNull } from '../client/retrying/nodes.ts'
+import { childrenOf, type NodeData, readNodes } from '../client/retrying/nodes.ts'
 import { untilAnswered } from '../client/retrying/retry.ts'
+import type { StreamOptions } from '../client/watches.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
 import { NamedEphemeral, updateOwn } from './named-ephemeral.ts'
 import { fromNodeName, toNodeName } from './node-name.ts'
@@ -25,6 +27,11 @@ import { WakeSignal } from './wake-signal.ts'
 export const GROUPS_ROOT = '/tk/groups'
 
 const JOIN_OPTIONS: WrongNames<{ id?: string }> = { id: 'name memberId' }
+
+/** How many more changed names than members a watcher remembers, before it reads all members. */
+const CHANGED_SPARE = 1000
+
+type MembersByName = Map<string, Member>
 
 /** A member's id and path. `nodeOf` returns its node in one session, without creating it. */
 interface Place {
@@ -182,21 +189,40 @@ export class Group extends Opaque {
 
   async #members(client: ZnodeClient, options: CallOptions): Promise<readonly Member[]> {
     const names = await childrenOf(client, this.#path, options.signal)
-    const read = (name: string) => (call: CallOptions) => dataOrNull(client, `${this.#path}/${name}`, call)
-    const nodes = await Promise.all(names.map((name) => untilAnswered(client, read(name), options.signal)))
-    const members: Member[] = []
-    names.forEach((name, i) => {
-      const node = nodes[i]
-      if (node === null || node === undefined) return
-      const { ephemeralOwner: session, ctime: since } = node.stat
-      members.push(jsonable({ id: fromNodeName(name), data: node.data, session, since }))
-    })
+    return (await this.#read(client, names, options.signal)).filter((member) => member !== null)
+  }
+
+  /** Resolves with the member of each node name, or with null if it has left. */
+  async #read(client: ZnodeClient, names: readonly string[], signal?: AbortSignal): Promise<(Member | null)[]> {
+    const members = names.map((): Member | null => null)
+    const take = (at: number, node: NodeData | null): void => {
+      const id = fromNodeName(names[at] as string)
+      members[at] = node && jsonable({ id, data: node.data, session: node.stat.ephemeralOwner, since: node.stat.ctime })
+    }
+    const paths = names.map((name) => `${this.#path}/${name}`)
+    await readNodes(client, paths, take, signal)
     return members
+  }
+
+  /** Returns the members by node name, sorted, after reading those again that have changed. */
+  async #reread(
+    client: ZnodeClient,
+    known: MembersByName,
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<MembersByName> {
+    const hasNewcomer = names.some((name) => !known.has(name))
+    for (const [at, member] of (await this.#read(client, names, signal)).entries()) {
+      if (member === null) known.delete(names[at] as string)
+      else known.set(names[at] as string, member)
+    }
+    return hasNewcomer ? new Map([...known].sort(([a], [b]) => (a < b ? -1 : 1))) : known
   }
 
   /**
    * Yields the list of members now and after every change. A slow consumer gets only the newest
-   * list. The iteration ends with `break` or `signal`, and throws when the keeper has ended.
+   * list. A member that has not changed may be the same object as in the previous list. The
+   * iteration ends with `break` or `signal`, and throws when the keeper has ended.
    */
   async *watch(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<readonly Member[], void, undefined> {
     const { signal } = checkWait(options, SIGNAL)
@@ -213,27 +239,37 @@ export class Group extends Opaque {
     options.signal?.addEventListener('abort', () => stop.abort(), { signal })
     if (options.signal?.aborted) return
     const hasChanged = new WakeSignal()
+    /** The names of the nodes to read again, or null if all of them must be read. */
+    let changed: Set<string> | null = null
+    let members: MembersByName = new Map()
+    const listener = ({ type, path }: WatchNotice): void => {
+      if (type === 'lost' || type === 'resumed' || type === 'resync') changed = null
+      else if (parentOf(path) === this.#path) changed?.add(path.slice(this.#path.length + 1))
+      // The set must not grow without limit while the consumer is busy.
+      if (changed !== null && changed.size > members.size + CHANGED_SPARE) changed = null
+      // `lost` only reports a broken connection. Another notice follows when it is back.
+      if (type !== 'lost') hasChanged.wake()
+    }
     // `end` gets the error with which the watch ends. The loop below throws it.
     let end: { readonly error: unknown } | null = null
-    const listen = async (notices: AsyncIterable<WatchNotice>): Promise<void> => {
-      try {
-        // `lost` only reports a broken connection. Another notice follows when it is back.
-        for await (const { type } of notices) if (type !== 'lost') hasChanged.wake()
-        end = { error: new KeeperError('Closed') }
-      } catch (error) {
-        end = { error }
-      }
+    const endWith = (error: unknown): void => {
+      end = { error }
       hasChanged.wake()
     }
     let listening: Promise<void> | null = null
     try {
-      // The watch is set before the members are read, so that no change is missed.
-      const watch = (): Promise<AsyncIterable<WatchNotice>> => client.watch(this.#path, { recursive: true, signal })
-      listening = listen(await untilAnswered(client, watch, signal))
-      while (!signal.aborted) {
+      // The watch is set before the members are read, so that no change is missed. Its first notice
+      // is a `resync`, which starts the loop.
+      const terms: StreamOptions = { recursive: true, signal, listener }
+      const stream = await untilAnswered(client, () => client.watch(this.#path, terms), signal)
+      listening = stream.next().then(() => endWith(new KeeperError('Closed')), endWith)
+      for (await hasChanged.wait(); !signal.aborted; await hasChanged.wait()) {
         if (end !== null) throw (end as { readonly error: unknown }).error
-        yield await this.members({ signal })
-        await hasChanged.wait()
+        const names = changed as Set<string> | null
+        changed = new Set()
+        if (names !== null) members = await this.#reread(client, members, [...names], signal)
+        else members = await this.#reread(client, new Map(), await childrenOf(client, this.#path, signal), signal)
+        yield [...members.values()]
       }
     } catch (error) {
       if (!signal.aborted) throw error

@@ -191,7 +191,14 @@ export class Services extends Opaque {
     service: string,
     options: { readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<readonly ServiceInstance[], void, undefined> {
-    for await (const members of this.#group(service).watch(options)) yield members.map(instance)
+    // The group yields the same object for a member that has not changed, so it is parsed once.
+    const parsed = new WeakMap<Member, ServiceInstance>()
+    const parse = (member: Member): ServiceInstance => {
+      const result = parsed.get(member) ?? instance(member)
+      parsed.set(member, result)
+      return result
+    }
+    for await (const members of this.#group(service).watch(options)) yield members.map(parse)
   }
 
   /**
@@ -285,7 +292,7 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
    */
   pick(): ServiceInstance | null {
     if (this.#failure !== null) throw this.#failure
-    const up = this.#instances.filter(({ id }) => !this.#isDown(id))
+    const up = this.#failures.size === 0 ? this.#instances : this.#instances.filter(({ id }) => !this.#isDown(id))
     const from = up.length > 0 ? up : this.#instances
     if (from.length === 0) return null
     switch (this.#strategy) {

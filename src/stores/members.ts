@@ -1,3 +1,4 @@
+import type { Member } from '../index.ts'
 import { checkKeeper, checkOptions } from './arguments.ts'
 import { checkFormat, decodeOrNothing, type Format, type FormatOptions } from './format.ts'
 import { keepEqual } from './keep-equal.ts'
@@ -29,9 +30,17 @@ export const NO_MEMBERS: Members<never> = Object.freeze({ members: Object.freeze
 export function followMembers(as: Format): Follower<Members<unknown>> {
   return async (keeper, name, show, signal) => {
     let shown: readonly GroupMember<unknown>[] = NO_MEMBERS.members
+    // The watch yields the same object for a member that has not changed, so it is decoded once.
+    const decoded = new WeakMap<Member, GroupMember<unknown>>()
+    const decode = (member: Member, at: number): GroupMember<unknown> => {
+      const { id, data, since } = member
+      const entry = keepEqual(shown[at], { id, data: decodeOrNothing(data, as), since })
+      decoded.set(member, entry)
+      return entry
+    }
     for await (const members of keeper.membership(name).watch({ signal })) {
-      const now = members.map(({ id, data, since }) => ({ id, data: decodeOrNothing(data, as), since }))
-      shown = keepEqual(shown, now)
+      const now = members.map((member, at) => decoded.get(member) ?? decode(member, at))
+      if (now.length !== shown.length || now.some((entry, at) => entry !== shown[at])) shown = now
       show({ members: shown, isPending: false })
     }
   }
