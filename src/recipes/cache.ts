@@ -18,6 +18,9 @@ import { checkCallback, checkWait, checkWhole, SIGNAL } from './arguments.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
 import { WakeSignal } from './wake-signal.ts'
 
+/** The default of the option `buffer`. */
+const EVENTS_MAX = 4096
+
 const EVENTS_OPTIONS: WrongNames<{ signal?: AbortSignal; buffer?: number }> = {
   ...SIGNAL,
   buffer: 'bufferSize highWaterMark max',
@@ -157,10 +160,19 @@ export class Cache extends Opaque implements AsyncDisposable {
    * `close`, and throws when the keeper has ended.
    */
   events(options: { readonly signal?: AbortSignal; readonly buffer?: number } = {}): AsyncIterableIterator<CacheEvent> {
-    const { signal, buffer = 4096 } = checkWait(options, EVENTS_OPTIONS)
+    const { signal, buffer = EVENTS_MAX } = checkWait(options, EVENTS_OPTIONS)
     if (buffer !== Number.POSITIVE_INFINITY) checkWhole(buffer, 'buffer', 1)
     const initial: CacheEvent[] = [...this.#nodes.values()].map((node) => ({ type: 'put', node, previous: null }))
     if (this.#isLoaded) initial.push({ type: 'ready' })
+    return this.#eventsAfter(initial, buffer, signal)
+  }
+
+  /** Returns an iterator over these events, followed by the changes. */
+  #eventsAfter(
+    initial: readonly CacheEvent[],
+    buffer: number,
+    signal?: AbortSignal,
+  ): AsyncIterableIterator<CacheEvent> {
     const over = new AbortController()
     const onOverflow = (): CacheEvent[] => [{ type: 'resync' }]
     const onEnd = (): void => {
@@ -189,13 +201,9 @@ export class Cache extends Opaque implements AsyncDisposable {
     checkCallback(condition, 'condition')
     using wait = waitSignal(this.#context.clock, options)
     await this.ready({ signal: wait.signal })
-    let initialPutsAreOver = false
-    for await (const { type } of this.events({ signal: wait.signal })) {
-      // The events begin with a `put` for each cached node. Check the condition once after these,
-      // and then after each event.
-      initialPutsAreOver ||= type !== 'put'
-      if (initialPutsAreOver && type !== 'stale' && condition(this.#nodes)) return this.#nodes
-    }
+    // The initial event checks the condition for the nodes that are already cached.
+    for await (const { type } of this.#eventsAfter([{ type: 'ready' }], EVENTS_MAX, wait.signal))
+      if (type !== 'stale' && condition(this.#nodes)) return this.#nodes
     throw wait.signal.aborted ? abortError(wait.signal) : new KeeperError('Closed', undefined, { path: this.path })
   }
 
