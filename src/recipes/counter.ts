@@ -43,15 +43,15 @@ export class Counter extends Opaque {
   }
 
   /**
-   * Adds `delta`, which may be negative, and resolves with the new value.
+   * Adds `delta`, which may be negative, and resolves with the new value. A keeper's concurrent
+   * calls share a write. They count in their order, and each resolves with the sum up to its own.
    *
    * @throws `KeeperError` with `BadArguments` if `delta` or the sum is not a safe integer. After
    * `Timeout`, `Aborted` or `SessionExpired`, the addition may have been applied anyway.
    */
   async add(delta: number, options: WaitOptions = {}): Promise<number> {
     checkInteger('delta', delta)
-    const { value } = await this.#cell.update((sum = 0) => checkInteger('delta', sum + delta), options)
-    return value
+    return await this.#cell.updateTogether((sum = 0) => checkInteger('delta', sum + delta), options)
   }
 
   /** Yields the current value, and then the value after each change, like {@link Cell.watch}. */
