@@ -5,6 +5,7 @@ import type { Zxid } from '../base/zxid.ts'
 import { unlessAborted } from '../client/abort.ts'
 import type { CallOptions, Op, Stat, WatchEvent, ZnodeClient } from '../client/api.ts'
 import { noteReleased } from '../client/retrying/after-stop.ts'
+import type { PlaceInLine } from '../client/retrying/call-order.ts'
 import type { RecipeContext } from '../client/retrying/context.ts'
 import { deleteEphemeral } from '../client/retrying/nodes.ts'
 import { sessionEnd, settleOutcome, untilAnswered } from '../client/retrying/retry.ts'
@@ -122,8 +123,8 @@ interface Grant extends Pick<Hold, 'name' | 'mode'> {
    * cannot expire within one timeout of it. Null if the request has waited since that write.
    */
   readonly confirmedAt: number | null
-  /** The hold does not open before this promise has resolved. */
-  readonly earlier?: Promise<unknown> | undefined
+  /** The hold does not open before the earlier requests have left this line, and then leaves it. */
+  readonly place?: PlaceInLine | null
 }
 
 /** A hold, and what its `Section` needs to know and do besides. */
@@ -176,7 +177,7 @@ export async function openHold(
   grant: Grant,
   signal: AbortSignal,
 ): Promise<OpenedHold> {
-  const { name, mode, path, policy, fence, earlier } = grant
+  const { name, mode, path, policy, fence, place } = grant
   const end = new AbortController()
   const lose = (loss: LossCause): void => {
     if (!end.signal.aborted) end.abort(new LockLostError(name, loss))
@@ -228,8 +229,8 @@ export async function openHold(
         if (deadline !== undefined) deadline.isInDoubt = false
       }
       stat = await look(signal)
-      if (earlier !== undefined) {
-        await unlessAborted(earlier, signal)
+      if (place) {
+        if (place.earlier !== null) await unlessAborted(place.earlier, signal)
         // Otherwise each request of a burst would confirm the session again, one after the other.
         const last = lastUsed.confirmation
         if (last !== undefined && last.sentAt >= confirmation.sentAt) confirmation = last
@@ -252,6 +253,7 @@ export async function openHold(
     { signal: gone.signal },
   )
   lastUsed.confirmation = confirmation
+  place?.[Symbol.dispose]()
   scopeOf(client).owned?.claim(path)
   deadline?.add(() => lose('suspended'), end.signal, age())
   const stop = (): void => {

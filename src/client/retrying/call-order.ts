@@ -66,24 +66,42 @@ export function writeInOrder<T>(
   )
 }
 
-/** For each lock queue with pending requests: resolves when all of them have settled. */
-const requestsByQueue = (): Map<string, Promise<unknown>> => new Map()
+/** The place of a request among its session's requests for a shared lock or permits. */
+export interface PlaceInLine extends Disposable {
+  /**
+   * Resolves when the earlier requests have left. It is null if they already have, so that requests
+   * which are granted together continue together, and no other request gets between them.
+   */
+  readonly earlier: Promise<void> | null
+}
 
-/**
- * Registers a request for a shared lock or permits. `earlier` resolves when the session's earlier
- * ones in that queue have been granted or have failed. Dispose of the result when this one has.
- */
-export function placeInLine(
-  client: ZnodeClient,
-  queue: string,
-): { readonly earlier: Promise<unknown> | undefined } & Disposable {
+/** For each lock queue, the functions that tell its pending requests that they are first. */
+const requestsByQueue = (): Map<string, Set<() => void>> => new Map()
+
+/** Registers a request. Dispose of the result when it has been granted or has failed. */
+export function placeInLine(client: ZnodeClient, queue: string): PlaceInLine {
   const queues = scopeOf(client).part(requestsByQueue)
-  const earlier = queues.get(queue)
-  let settle = (): void => undefined
-  const settled = new Promise<void>((resolve) => {
-    settle = () => resolve(earlier?.then(() => undefined))
+  const requests = queues.get(queue) ?? new Set()
+  queues.set(queue, requests)
+  let isFirst = requests.size === 0
+  let resolve = (): void => undefined
+  const turn = new Promise<void>((settle) => {
+    resolve = settle
   })
-  queues.set(queue, settled)
-  void settled.then(() => queues.get(queue) === settled && queues.delete(queue))
-  return { earlier, [Symbol.dispose]: settle }
+  const becomeFirst = (): void => {
+    isFirst = true
+    resolve()
+  }
+  requests.add(becomeFirst)
+  return {
+    get earlier() {
+      return isFirst ? null : turn
+    },
+    [Symbol.dispose]() {
+      if (!requests.delete(becomeFirst)) return
+      const [next] = requests
+      if (next === undefined) queues.delete(queue)
+      else next()
+    },
+  }
 }

@@ -33,6 +33,25 @@ export async function ensureNode(
 }
 
 /**
+ * Like `ensureNode`, but reads first, and creates only what is missing. Use it for a node that
+ * usually exists, because a refused `create` is written to every log too.
+ */
+export async function createIfMissing(
+  client: ZnodeClient,
+  path: string,
+  mode: CreateMode,
+  signal?: AbortSignal,
+): Promise<void> {
+  if (path === '/' || (await statOrNull(client, path, signal)) !== null) return
+  await createIfMissing(client, parentOf(path), 'persistent', signal)
+  await ensureNode(client, path, mode, signal)
+}
+
+/** Like `exists`, with retries. */
+export const statOrNull = (client: ZnodeClient, path: string, signal?: AbortSignal): Promise<Stat | null> =>
+  untilAnswered(client, (options) => client.exists(path, options), signal)
+
+/**
  * Like `getData`, but resolves with null for a missing node. A watch is set only if the node
  * exists.
  */
