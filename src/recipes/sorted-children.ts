@@ -76,7 +76,7 @@ export function readChildren<C extends Child, T>(
   path: string,
   order: ChildOrder<C>,
   select: Select<C, T>,
-  { signal, watch }: { readonly signal?: AbortSignal; readonly watch?: Watch } = {},
+  { signal, watch }: { readonly signal?: AbortSignal | undefined; readonly watch?: Watch } = {},
 ): Promise<T> {
   const byPath = scopeOf(client).part(readersByPath)
   const reader = (byPath.get(path) as Reader<C> | undefined) ?? new Reader(client, path, order)
@@ -186,7 +186,7 @@ class Reader<C extends Child> {
     const { children, stat } = await this.#client.getChildren(this.#path, watch === undefined ? {} : { watch })
     const listing = { children: sortChildren(this.#order, children), stat }
     if (this.#copy !== null) this.#advance(this.#copy, listing)
-    else if (children.length >= COPY_MIN) await this.#keep(listing)
+    else if (children.length >= COPY_MIN && this.#client.state === 'connected') await this.#keep(listing)
     return listing
   }
 
