@@ -112,6 +112,8 @@ class Reader<C extends Child> {
   /** The read that has not been sent yet, and that further calls may share. */
   #next: Promise<Listing<C>> | null = null
   #copy: Copy<C> | null = null
+  /** Resolves when the copy is ready for use or dropped. The read that starts it does not wait. */
+  #kept: Promise<void> | null = null
 
   constructor(client: ZnodeClient, path: string, order: ChildOrder<C>) {
     this.#client = client
@@ -142,6 +144,7 @@ class Reader<C extends Child> {
   #fetch(watch: Watch | undefined): Promise<Listing<C>> {
     return untilAnswered(this.#client, async () => {
       const stat = this.#copy === null ? null : await this.#client.exists(this.#path)
+      if (stat !== null) await this.#kept
       const copy = this.#copy
       if (copy === null || stat === null || !this.#catchUp(copy, stat)) return await this.#list(watch)
       if (watch !== undefined) copy.watches.add(watch)
@@ -186,7 +189,7 @@ class Reader<C extends Child> {
     const { children, stat } = await this.#client.getChildren(this.#path, watch === undefined ? {} : { watch })
     const listing = { children: sortChildren(this.#order, children), stat }
     if (this.#copy !== null) this.#advance(this.#copy, listing)
-    else if (children.length >= COPY_MIN && this.#client.state === 'connected') await this.#keep(listing)
+    else if (children.length >= COPY_MIN && this.#client.state === 'connected') this.#kept = this.#keep(listing)
     return listing
   }
 

@@ -1,5 +1,6 @@
 // Lets a keeper's concurrent updates of one node share a write. A batch accepts updates until it has
 // read the node. It then applies them in the order of their calls, and writes the last value.
+import { hasCode } from '../base/errors.ts'
 import { onAbort, unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { Fence } from '../client/fence.ts'
@@ -39,7 +40,19 @@ export function updateInBatch<T>(context: RecipeContext, path: string, kind: Cal
     batches.set(path, batch)
     const result = batch.add(update)
     const write = unlessRefused(context, () => update.write((current) => batch.apply(current), batch.signal), kind)
-    startInTurn(context, path, write, batch.signal).then(
+    const writeAcrossSessions = async (): Promise<unknown> => {
+      for (;;) {
+        try {
+          return await write()
+        } catch (error) {
+          // If a session ends before anything is written, only the oldest update rejects. The others
+          // continue in the next session, as if they had waited for their turn.
+          const mayContinue = hasCode(error, 'SessionExpired') && error.outcome !== 'unknown' && !context.readsOffline
+          if (!mayContinue || !batch.rejectOldest(error)) throw error
+        }
+      }
+    }
+    startInTurn(context, path, writeAcrossSessions, batch.signal).then(
       () => batch.resolve(),
       (error: unknown) => batch.reject(error),
     )
@@ -109,6 +122,16 @@ class Batch<T> {
 
   resolve(): void {
     for (const { resolve, value } of this.#entries) resolve(value as T)
+  }
+
+  /** Returns false, and rejects nothing, if no other update would be left. */
+  rejectOldest(error: unknown): boolean {
+    this.#seal()
+    const [oldest, next] = this.#entries
+    if (oldest === undefined || next === undefined) return false
+    oldest.reject(error)
+    this.#remove(oldest)
+    return true
   }
 
   reject(error: unknown): void {

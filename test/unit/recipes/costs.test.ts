@@ -306,6 +306,22 @@ describe('concurrent additions to a counter', () => {
     expect(await tabs.until(Promise.all([aborted, counter.add(1)]))).toEqual(['Aborted', 4])
   })
 
+  test('are not repeated in the next session if their write may have been applied', async () => {
+    const tab = await tabs.openLasting()
+    const counter = new Counter(tab, 'c')
+    await tabs.until(counter.add(1))
+    const multi = tab.client.multi.bind(tab.client)
+    vi.spyOn(tab.client, 'multi').mockImplementationOnce((...call) => {
+      tab.deafen(500)
+      return multi(...call)
+    })
+    const calls = range(3).map(() => codeOf(counter.add(1)))
+    await tabs.pass(100)
+    tab.expire()
+    expect(await tabs.until(Promise.all(calls))).toEqual(Array(3).fill('SessionExpired'))
+    expect(await tabs.until(counter.add(1))).toBe(5)
+  })
+
   test('share no write with one that was called under a lost lock', async () => {
     const [tab, thief] = [await tabs.open(), await tabs.open()]
     const counter = new Counter(tab, 'c')
