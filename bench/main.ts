@@ -1,6 +1,7 @@
 // `npm run bench -- NAME` measures again what the documents quote.
 import { loadavg } from 'node:os'
 import { benchAgainst } from './against.ts'
+import { benchBreadth } from './breadth.ts'
 import { benchChannels } from './channels.ts'
 import { type Contender, contest } from './contest.ts'
 import { openTabs } from './ensemble.ts'
@@ -70,6 +71,7 @@ async function bench(starters: readonly (() => Promise<Contender | null>)[]): Pr
 /** Benches with loads of their own, in place of WORKLOADS. */
 const others: Readonly<Record<string, () => Promise<void> | void>> = {
   against: benchAgainst,
+  breadth: benchBreadth,
   zab: benchZab,
   tree: benchTree,
   tasks: benchTasks,
