@@ -5,6 +5,7 @@ import { OURS } from '../../fixtures/recipe-contracts/implementations.ts'
 import { forgetful, type Stage } from '../../fixtures/recipe-contracts/stage.ts'
 import type { Report } from '../../fixtures/report.ts'
 import { connected, cuttable, overTcp, overWebSocket } from './clients.ts'
+import { longQueues } from './long-queues.ts'
 import { folder, freePort, startApache, startGateway, startProxy } from './servers.ts'
 
 /** The promises of the recipes, on ZooKeeper through the proxy and on a gateway that is alone. */
@@ -23,6 +24,9 @@ export async function recipes(report: Report): Promise<void> {
         await report.check(`${name}, on ${way}`, () => onStage(connector, (stage) => run(stage, OURS, pitfall)))
       }
     }
+    await report.check('long queues are not listed for each call, on ZooKeeper', () =>
+      onStage(overTcp(apache.port), longQueues),
+    )
   } finally {
     await Promise.all([toApache.stop(), toGateway.stop()])
     await Promise.all([gateway.kill(), apache.kill()])
