@@ -10,7 +10,7 @@ import { serveFolder } from '../test/integration/package/static-server.ts'
 import { KEEPER_BUILDS, type KeeperBuild, libraries } from './builds.ts'
 import { HANDLERS, type Kind, measure, offer, type Round } from './map-page.ts'
 import { machine, median } from './report.ts'
-import { chooseFiles, INDEXERS, indexFiles, readResults } from './reuse-page.ts'
+import { chooseFiles, INDEXERS, indexFiles, readResults, statFiles } from './reuse-page.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
 const ITEMS = 100_000
@@ -179,23 +179,26 @@ async function reuse(site: string, [count = 3000]: readonly number[] = []): Prom
       source: `import { serveTasks } from '${site}today/index.js'; serveTasks(${INDEXERS})`,
     })
     await page.evaluate(() => document.body.insertAdjacentHTML('beforeend', '<input type="file" webkitdirectory>'))
-    const pass = async (): Promise<{ readonly done: number; readonly read: number }> => {
+    const pass = async (): Promise<Record<'stat' | 'done' | 'read', number>> => {
       await page.setInputFiles('input', folder)
       await page.evaluate(chooseFiles)
       await sleep(1000)
       const before = stage.cpu()
+      await page.evaluate(statFiles)
+      const stat = stage.cpu() - before
       await page.evaluate(indexFiles, name)
       const done = stage.cpu() - before
       await page.evaluate(readResults)
-      return { done, read: stage.cpu() - before }
+      return { stat, done, read: stage.cpu() - before }
     }
     const first = await pass()
     for (let n = 0; n < 10; n++) save(Math.floor(((n + 0.5) * count) / 10))
     const second = await pass()
     const shown = (until: 'done' | 'read'): string =>
       `${second[until]} ms of ${first[until]}, ${(second[until] / first[until]).toFixed(2)} times`
+    const withoutStat = ((second.done - second.stat) / (first.done - first.stat)).toFixed(2)
     console.log(
-      `${name}, CPU time for ${count} files with ten edits (target: 0.1 times): ${shown('done')}; with reading all results ${shown('read')}`,
+      `${name}, CPU time for ${count} files with ten edits (target: 0.1 times): ${shown('done')}; ${second.stat} ms of that read the files' sizes and dates, and the rest is ${withoutStat} times; with reading all results ${shown('read')}`,
     )
   }
 }

@@ -24,6 +24,15 @@ export function chooseFiles(): void {
   input.value = ''
 }
 
+/**
+ * Reads the size and the date of each file, as the keys need. Chromium asks the file system on the
+ * first access, so this is the least that any pass can cost.
+ */
+export function statFiles(): void {
+  for (const { size, lastModified } of window.chosenFiles)
+    if (size === 0 || lastModified === 0) throw new Error('A file cannot be read.')
+}
+
 /** Runs one pass: from `map`, over the deletion of the earlier job, until all items are done. */
 export async function indexFiles(name: string): Promise<void> {
   const queue = window.keeper.queue('q')
