@@ -34,11 +34,11 @@ export class ReconnectTimer {
    * same page or process as their replica: few others reconnect at the same time, and a hidden
    * page's timers fire only once a second.
    *
-   * `previous` is the timer of the session that has expired. The handshake timeout continues from
-   * there, because the server has not become faster.
+   * `previous` is the timer of the session that has expired. If its handshakes went unanswered, the
+   * timeout starts one step higher, but not more, because only one of the servers may be frozen.
    */
   constructor(clock: Clock, random: () => number, eager: boolean, previous?: ReconnectTimer) {
-    this.#silent = previous === undefined ? 0 : previous.#silent
+    this.#silent = previous === undefined ? 0 : Math.min(1, previous.#silent)
     this.#clock = clock
     this.#random = random
     this.#eager = eager

@@ -89,7 +89,7 @@ describe('connecting', () => {
     expect(staged.client.state).toBe('connected')
   })
 
-  test('the next session continues with the handshake timeout that the expired one has reached', async () => {
+  test('after unanswered handshakes, the next session starts with a timeout that is one step longer', async () => {
     const staged = await connectedStage({ sessionTimeout: 6000 })
     const { client: previous, server, clock } = staged
     await server.last.cut()
@@ -97,7 +97,7 @@ describe('connecting', () => {
     expect(previous.state).toBe('lost')
     Client.connect(server.connect, { clock, random: () => 0.5, sessionTimeout: 6000, previous })
     await settled()
-    expect(await secondsBetweenTries(staged, 1)).toEqual([18])
+    expect(await secondsBetweenTries(staged, 1)).toEqual([6])
   })
 
   test.each([
