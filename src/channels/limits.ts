@@ -102,7 +102,7 @@ export const CHECK_AFTER = 1000
 export const IN_FLIGHT_MS = 10_000
 /**
  * A neighbour that is silent for this long counts as gone even if its link is open: its process has
- * crashed or is frozen. Replicas send something every second.
+ * crashed or is frozen. Replicas send something every second, except in a lull.
  */
 export const SILENCE = 4000
 /**

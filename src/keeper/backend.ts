@@ -65,7 +65,7 @@ export interface Backend {
   readonly files?: FileKeeper
   /**
    * Opens the connection for channel messages and RPC. `session` is this page's session. `ticked`
-   * is called several times a second, even while the page is hidden and its timers are throttled.
+   * is called on each heartbeat, even while the page is hidden and its timers are throttled.
    * Absent for a client of ZooKeeper servers.
    */
   readonly connectRelay?: (session: SessionId, ticked: () => void) => Promise<RelayPort>

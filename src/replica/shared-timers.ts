@@ -12,8 +12,8 @@ interface SharedTimer {
 
 /**
  * Coalesces a worker's timers, so that it wakes once for all of them, and pauses them during a lull.
- * A timer's first tick is on time. Its second tick may be up to BEAT_MS late, because it is aligned
- * with the shared interval, the *beat*.
+ * A timer's first tick is on time. Its second tick may be off by up to BEAT_MS, because it is
+ * aligned with the shared interval, the *beat*.
  */
 export class SharedTimers implements Required<Pick<Platform, 'every' | 'pauseTimers'>> {
   readonly #clock: Pick<Platform, 'now' | 'every'>
@@ -32,8 +32,7 @@ export class SharedTimers implements Required<Pick<Platform, 'every' | 'pauseTim
     const timer: SharedTimer = { ms, tick, firedAt: 0 }
     const stopOwn = this.#clock.every(ms, () => {
       stopOwn()
-      // The timer must not fire again sooner than `ms`, whatever the phase of the beat.
-      timer.firedAt = this.#clock.now() + (this.#stopBeat === null ? 0 : BEAT_MS / 2)
+      timer.firedAt = this.#clock.now()
       this.#timers.add(timer)
       if (this.#stopBeat === null) this.#schedule(BEAT_MS)
       tick()
@@ -52,8 +51,7 @@ export class SharedTimers implements Required<Pick<Platform, 'every' | 'pauseTim
     this.#isPaused = ms > 0
     this.#schedule(ms || BEAT_MS)
     // The thread is awake anyway, so the timers run now. They must also see that a pause begins.
-    if (begins) this.#beat(BEAT_MS)
-    else if (this.#clock.now() - this.#beatAt >= BEAT_MS) this.#beat(0)
+    if (begins || this.#clock.now() - this.#beatAt >= BEAT_MS) this.#beat()
   }
 
   #schedule(ms: number): void {
@@ -61,16 +59,16 @@ export class SharedTimers implements Required<Pick<Platform, 'every' | 'pauseTim
     this.#stopBeat = this.#clock.every(ms, () => {
       // The beat is regular again, unless the replica pauses it once more.
       if (ms !== BEAT_MS) this.#schedule(BEAT_MS)
-      this.#beat(0)
+      this.#beat()
     })
   }
 
-  /** Fires the timers that are due, or will be within `early` milliseconds. */
-  #beat(early: number): void {
+  /** Fires the timers of one beat, and the longer ones that are due. */
+  #beat(): void {
     const now = this.#clock.now()
     this.#beatAt = now
     for (const timer of this.#timers) {
-      if (now + early - timer.firedAt < timer.ms - BEAT_MS / 2) continue
+      if (timer.ms > BEAT_MS && now - timer.firedAt < timer.ms - BEAT_MS / 2) continue
       timer.firedAt = now
       timer.tick()
     }

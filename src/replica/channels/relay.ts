@@ -65,6 +65,7 @@ export class ChannelRelay {
   readonly #seldom: Pace<NodeId>
   readonly #neighbours: Neighbours
   readonly #clients: ClientRights | null
+  readonly #replica: Pick<Replica, 'stir'> | undefined
   readonly #stop: (() => void) | undefined
   /**
    * True once any page has used channels. Until then no route is needed, so announcements leave only
@@ -87,6 +88,7 @@ export class ChannelRelay {
     replica?: Pick<Replica, 'lull' | 'stir'>,
   ) {
     this.#clients = clients
+    this.#replica = replica
     this.#router = new Router(self as number as NodeId, life)
     this.#router.announce()
     this.#neighbours = new Neighbours(this.#router, platform)
@@ -95,8 +97,6 @@ export class ChannelRelay {
     this.#seldom = pace(SHOW_HIDDEN_EVERY)
     this.#stop = platform.every?.(SECOND, () => {
       this.#router.routes.ticked(platform.now())
-      // Messages need the keepalives that detect a dead route, so they end a lull.
-      if (this.#hasRouted) replica?.stir()
       this.#hasRouted = false
       if (replica?.lull) this.#neighbours.excuse()
       else this.#neighbours.ticked()
@@ -213,7 +213,11 @@ export class ChannelRelay {
     const page = this.#pages.get(peer)
     const routed = isAnnouncement(message) ? null : decodeRouted(message)
     if (page !== undefined && !this.#check(peer, page, message, routed)) return
-    this.#hasRouted ||= routed !== null
+    if (routed !== null && !this.#hasRouted) {
+      // Messages need the keepalives that detect a dead route, so they end a lull.
+      this.#hasRouted = true
+      this.#replica?.stir()
+    }
     if (routed === null) {
       // Only pages have sessions.
       if (this.#router.announced(peer, message)?.session) this.#isUsed = true

@@ -54,7 +54,7 @@ export class LinkProber {
     this.#isSilent = false
   }
 
-  /** Must be called every TICK_MS. */
+  /** Must be called every TICK_MS. A lull has fewer ticks, and so stretches these times. */
   ticked(): void {
     if (this.#isLocal && Number.isFinite(this.#probedAt)) return
     this.#quiet += TICK_MS

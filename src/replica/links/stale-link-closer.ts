@@ -13,7 +13,7 @@ const ASLEEP_MS = 5000
 const BACKLOG_MS = 500
 /**
  * A link on which nothing arrives for this number of milliseconds counts as dead: a leader and its
- * learners (followers and observers) exchange four heartbeats a second.
+ * learners (followers and observers) exchange four heartbeats a second, and a sleep ends any lull.
  */
 const SILENCE_MS = 750
 /** Time between two ticks, in milliseconds. */

@@ -206,6 +206,15 @@ test.each(PHASES)(
   },
 )
 
+test.each(PHASES)('a closing leader that could lose its log steps down synchronously: phase %i', async (phase) => {
+  const tabs = await idleTabs(3, () => ({ isOwner: async () => true }))
+  await tabs.pass(phase)
+  const { leader } = tabs
+  expect(leader.lull).toBe(TIMES.lull)
+  replicaOf(leader).leave()
+  expect(replicaOf(leader).peer.closing).toBe(true)
+})
+
 test('a follower that sleeps beyond a lull gives up its role', async () => {
   const tabs = await idleTabs(3)
   const sleeper = tabs.learners[0] as Node
