@@ -22,6 +22,7 @@ const documents = [
   'examples/README.md',
   ...below('docs', '.md'),
   ...below('src', '.md'),
+  ...below('test', '.md'),
 ]
 
 test('every code block of README and guides names the test that runs it', () => {

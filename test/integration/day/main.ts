@@ -1,6 +1,6 @@
 // `npm run test:day -- [--seeds A-B] [--actions N] [--vote tabs,server] [--engine firefox|webkit]
 // [--no-webrtc] [--session-timeout MS] [--stop] [--idle SHARE] [--lib FOLDER]`
-// A black-box test of everyday browsing, in which every error is a failure: see docs/testing.md.
+// A black-box test of everyday browsing, in which every error is a failure: see README.md.
 //
 // Browsers impose these limits, which docs/reference/tabs.md lists too:
 // - Only Chromium freezes pages with an event. In the other engines, hidden tabs keep running here.

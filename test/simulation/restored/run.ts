@@ -1,3 +1,7 @@
+// The profile `restored`. Ordinary runs revert a disk only where the protocol guarantees immediate
+// detection. Most general rules assume durable disks, so R1 to R3 replace them here. R3 allows two
+// minutes. It excepts a majority that knows that it has lost too much, and replicas of which none
+// has a log left.
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { formatZxid, makeZxid } from '../../../src/base/zxid.ts'
 import { noWorse, ownVote } from '../../../src/zab/election.ts'

@@ -9,6 +9,15 @@
 // - O5: once all tabs run again, all are served.
 //
 // The general rules hold too, so no acknowledged write is lost.
+//
+// There are two to four tabs, which are also shown, reloaded and partitioned, and one or three
+// voters. Some runs have a tab that makes no offer, one or two more devices, or the vote at a
+// signaling server. Former owners learn of a theft up to 5 s late. O2 excepts a batch that was
+// queued before the sleep, and O4 a stopped tab that was opening a log or makes no offer.
+//
+// The locks, the eviction, the adoption and the replicas are the product's code, over a model of
+// Web Locks. The choice of a log, the probes and the mark are modelled, so
+// test/unit/storage/takeover.isolated.slow.test.ts and the ordinary day cover those.
 import type { SessionId } from '../../../src/base/ids.ts'
 import type { Random } from '../random.ts'
 import { RandomFaults } from '../random-faults.ts'

@@ -6,6 +6,18 @@
 // - O9: calls after waking succeed promptly, except the writes of a page that has lost a hold.
 //
 // All but O7 are the checks of the ordinary day.
+//
+// Every ninth seed of the profile runs this instead of random faults. The user has up to four tabs,
+// follows links, blocks a hidden page, and puts the phone away. Each page runs its own instance of
+// the product's `Keeper`, with virtual clocks, events and ports, and a `localStorage` that a
+// stopped page reads late. The mesh and the worker's RPC service are modelled, and there are no
+// task queues. O2 and O3 hold too.
+//
+// For O7, the session must have ended once it has timed out and another page has been served for
+// 4 s. A session that was under a second old at the stop is exempt. Under O8, a page's holds may
+// abort if two pages, of which it may be the first, were stopped or left within one timeout, if it
+// woke during its eviction, or if it was stopped while it followed the adopted replica of a closed
+// tab. The day's exemptions apply too, and the profile prints how often each was used.
 import type { SessionId } from '../../../src/base/ids.ts'
 import { checkPages, checkTotals, countExemptions, PROMISES, type Rules } from '../../integration/day/checks.ts'
 import type { Entry } from '../../integration/day/page.ts'

@@ -1,3 +1,16 @@
+// In the profile `visits`, two or three browsers open pages (also two with one invitation),
+// navigate, hide and close them. In half of the runs, pages also crash. Finally all pages end in
+// any order, and one browser opens alone. The general rules hold, and these:
+//
+// - V1: without crashes, the browser that closed last, by more than 100 ms, is served alone. Of
+//   three browsers, the first two must have closed as far apart.
+// - V2: a page that is not served is told which replicas it waits for, and is served once they are
+//   open.
+// - V3: when all browsers are open, all pages are served.
+//
+// V1 is slightly stricter than docs/protocol.md, "The only vote". A rare seed fails it because a
+// message is slow during a closing page's last 100 ms, or because the heir is in the same browser.
+// Look for these causes first.
 import { PAGEHIDE_HOLD_MS } from '../../../src/base/closing-timeouts.ts'
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'

@@ -1,3 +1,8 @@
+// The profile `pauses` checks the rule for abandoned sessions. Pages with session timeouts of 2 to
+// 20 s compete for a lock, some with `lossPolicy: 'suspended'`, while a server has the vote. Five
+// times in a run, all of them close, crash, sleep or are cut off for up to 41 s. Then some return,
+// or are opened again. The server may restart meanwhile, be three processes, or lack the feature.
+// The new leader may die midway, or stall while the former one resumes.
 import { hasCode } from '../../../src/base/errors.ts'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { sleep } from '../../../src/recipes/deadline.ts'

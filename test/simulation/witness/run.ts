@@ -1,3 +1,19 @@
+// In the profile `witness`, two to four devices share an ensemble whose only vote is at a signaling
+// server. Only sockets, the cipher and disks are simulated.
+//
+// - Records are split into blocks as small as 30 bytes, and a connection may end after any block.
+// - Pages and servers crash, stall, slow down and lose links. Quotas shrink to any size, and blocks
+//   are damaged or lost.
+// - Some servers are three processes over one store.
+// - In half of the runs, servers are also restored to any earlier moment, emptied, or run twice
+//   over copies of one folder. Or they lie, and let some pages read and extend an earlier state of
+//   the log.
+//
+// W1 allows 20 s. W2 to W4, W11 and W12 assume a server that forgets nothing. Besides the rules
+// below and those of doubtful-run.ts, these hold:
+//
+// - W9: an uploaded snapshot changes neither the tree nor the end of the log.
+// - W10: a server's disk has exactly the blocks that its head counts, within the ensemble's quota.
 import type { SessionId } from '../../../src/base/ids.ts'
 import { formatZxid, type Zxid } from '../../../src/base/zxid.ts'
 import { readEnd } from '../../../src/replica/server-log/records.ts'

@@ -1,3 +1,6 @@
+// The profile `secret` adds real sessions and clients to the pages of run.ts, which write, sync and
+// compete for a lock. Fencing, download and fork are the real code. A fenced log accepts no record,
+// whoever has the vote. Browser tests cover the stored record and the server's mark on the topic.
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { Clock } from '../../../src/client/clock.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'

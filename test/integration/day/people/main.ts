@@ -1,5 +1,5 @@
 // `npm run test:people -- [--seed N] [--actions N] [--session-timeout MS] [--wait-limit MS]`
-// The ordinary day with four people, each in a Chromium of their own: see docs/testing.md.
+// The ordinary day with four people, each in a Chromium of their own: see ../README.md.
 import { createWriteStream, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
