@@ -1,3 +1,10 @@
+// Three voting tabs run in one headless Chromium, and every write reaches a quorum of disks. The
+// load comes from a follower's page. The same client then uses a follower of three Apache ZooKeeper
+// 3.8.0 servers, over TCP on loopback with default settings. Values have 100 bytes, and each
+// response triggers the next request.
+//
+// The command also prints the CPU steal time. At a tenth or more, both systems are much slower, and
+// the tabs may lose more than ZooKeeper.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,16 @@
+// Two Web Workers convert 60 JPEGs with jSquash's wasm codecs. Each job runs in a new browser, two
+// seconds after its page has opened. With `quick`, the handler reads each of 200 files of 1 MB, and
+// returns 400 kB.
+//
+// workerpool stores nothing. By hand, its Web Workers hash every input and result, write it to a
+// file of its own, and flush it. `addAll` and `map` store the same files from one tab. Each file
+// also has a reservation and a record in the log, and its reader gets a copy that outlives the
+// stored file. So for each input and its result:
+//
+// - Both open 2 files for writing. By hand needs 2 flushes, and `map` 4.
+// - By hand reads 1 stored file again, and `map` 0 to 2, because it keeps recent files in memory.
+// - `map` makes 2 copies into a new Blob, besides the handler's own.
+// - `map` needs about 7 transactions of the log, in about 4 writes to disk.
 import { randomBytes } from 'node:crypto'
 import { linkSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'

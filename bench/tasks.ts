@@ -1,3 +1,9 @@
+// Time runs from adding a task to its result. The tabs of one headless Chromium run 32 tasks at a
+// time each. They have been open for a minute. Of three, a follower adds the tasks. BullMQ 6.7 uses
+// Redis 7.0.15, with the producer and five workers of concurrency 32 in one Node process.
+//
+// Without numbers of tabs, the command also measures a task's CPU time without browser and disk,
+// and whether it grows while up to 100,000 tasks wait.
 import { loadavg } from 'node:os'
 import { type BullMq, type Fsync, startBullMq } from './bullmq.ts'
 import { machine, middle, percentile } from './report.ts'

@@ -1,4 +1,14 @@
 // Measures what a second device does to the time of a laptop's job of photos.
+//
+// A laptop maps 60 files of 1 to 3 MB. Each device is a Chromium with one slot, 40 ms from the
+// other, whose handler sleeps and returns 200 kB. With two devices, the signaling server votes.
+// Times end at the loop's last result. They are relative to the sum of the handlers' times, or to
+// the row `alone` if that is run too. Useful bytes are the inputs and results of the second
+// device's items. With `--writes`, the second device makes three small writes a second.
+//
+// Two cores carry both browsers, the emulated line and the signaling server. If they are over 75 %
+// busy, the command reports them as saturated, and the time then depends on the machine. It reads
+// CPU times from `/proc`.
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'

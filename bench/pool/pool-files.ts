@@ -1,3 +1,5 @@
+// In virtual time, the setup is that of pool.ts, and all uplinks have 20 Mbit/s. One device other
+// than the origin makes three small writes a second.
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,3 +1,12 @@
+// A job's time runs from `addAll` to the last result. Each device has one slot, and the first one
+// adds the tasks. Tasks take 0.8 to 1.2 times the stated time. In virtual time, each row is one run
+// of the real replicas, links, dispatcher and workers on simulated devices whose disks take 1 ms. A
+// test compares each row with its recorded time in test/simulation/virtual-pool/virtual-rows.ts.
+//
+// The *limit* of a job with files is the time with no idle core or, if that is longer, with no idle
+// line. It leaves out the first transfer and the last item, and counts no work of a nearly full
+// device. test/unit/task-worker/runners/pool-scenes.slow.test.ts compares each scene with its
+// recorded time. CI runs a third of the files, and the nightly run all of them.
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
 import { missing } from '../../test/integration/devices/requirements.ts'
