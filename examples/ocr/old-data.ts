@@ -1,6 +1,6 @@
 // STORED(0.7): reads what that release of this tool has stored. A new application needs none of it.
 import type { Keeper } from 'tabkeeper'
-import type { Pages, Scan } from './page.ts'
+import { isDoubtful, isScan, type Pages, type Scan } from './page.ts'
 import type { Source } from './sources.ts'
 
 /** Its jobs have no `meta`. Each has a node below this one instead. */
@@ -23,16 +23,19 @@ export async function orOldSource(queue: { job(id: string): Promise<unknown> }, 
   return { ...source, id: `scan-${source.id}` }
 }
 
-/** Its workers made a layer for every page, also for those that have text. */
-export async function withOwnTextMarked(original: Blob, pages: Pages): Promise<Pages> {
+/** Its workers made a layer for every page, also for those that are no scans. */
+export async function withoutNeedlessLayers(original: Blob, pages: Pages): Promise<Pages> {
   if (pages.every((page) => page === undefined || page.hasOwnText !== undefined)) return pages
   const { openPdf } = await import('./pdf.ts')
   const pdf = await openPdf(original)
   try {
-    const marked = []
-    for (const [at, page] of pages.entries())
-      marked.push(page && { ...page, hasOwnText: (await pdf.text(at + 1)) !== '' })
-    return marked
+    const kept = []
+    for (const [at, page] of pages.entries()) {
+      const text = await pdf.text(at + 1)
+      const needsLayer = page && isScan(text, page) && (text === '' || !isDoubtful(page))
+      kept.push(needsLayer ? page : undefined)
+    }
+    return kept
   } finally {
     pdf.close()
   }

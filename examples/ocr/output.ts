@@ -11,7 +11,7 @@ PDFName.of = (name) => nameOf(name.replace(/#[\da-f]{2}/gi, (code) => code.toUpp
 /** This stands in for a page that was not read, so that the others keep their numbers. */
 const noteFor = (at: number) => `[Page ${at + 1} could not be read.]`
 
-const layerOf = (page: Page | undefined) => (page?.text.trim() && !page.hasOwnText ? page.layer : undefined)
+const layerOf = (page: Page | undefined) => (page?.text.trim() ? page.layer : undefined)
 
 async function save(pdf: PDFDocument): Promise<Blob> {
   // pdf-lib yields with timers, which are slow in a hidden tab. PDF/A-1 forbids object streams.
@@ -67,8 +67,8 @@ function restoreInfo({ context }: PDFDocument, bytes: ArrayBuffer): void {
 }
 
 /**
- * Resolves with the original and a text layer on each scanned page. Pages that have text, are empty
- * or were not read stay as they are. Rejects with a message for the user if it cannot be changed.
+ * Resolves with the original and a text layer on each scanned page. Pages that are typed, empty or
+ * were not read stay as they are. Rejects with a message for the user if it cannot be changed.
  */
 export async function withTextLayers(original: Blob, pages: Pages): Promise<Blob> {
   const layers = pages.map(layerOf)

@@ -26,9 +26,9 @@ export interface Picture {
 /** A page that was read. The picture of a PDF's page is only a preview. */
 export interface Page extends Picture {
   readonly text: string
-  /** Whether the PDF already has text on this page. STORED(0.7): its results lack this. */
+  /** Whether the PDF has text on this page, if only a stamp. STORED(0.7): its results lack this. */
   readonly hasOwnText?: boolean
-  /** A PDF of one page, with the recognized text invisible at its places in the picture. */
+  /** For a scan, a PDF of one page with the recognized text invisible at its places in the picture. */
   readonly layer?: Blob
   /** How sure the engine is of the recognized text, from 0 to 100. */
   readonly confidence?: number
@@ -42,6 +42,13 @@ const CONFIDENCE_MIN = 70
 
 export const isDoubtful = ({ text, confidence = 100 }: Page): boolean =>
   text.trim() !== '' && confidence < CONFIDENCE_MIN
+
+/** A text with fewer characters may be only a stamp, a header or a page number on a scan. */
+export const STAMP_LENGTH = 200
+
+/** Returns whether a page is a scan, given its own text and what was recognized in its picture. */
+export const isScan = (ownText: string, recognized: Page): boolean =>
+  ownText === '' || (ownText.length < STAMP_LENGTH && recognized.text.length > 1.5 * ownText.length + 5)
 
 export function isPage(value: unknown): value is Page {
   const { text, hasOwnText, jpeg, layer, width, height, confidence = 0 } = Object(value)

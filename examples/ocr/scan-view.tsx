@@ -7,7 +7,7 @@ import { useObjectUrl } from '../common/object-url.ts'
 import { saveAs } from '../common/save.ts'
 import { count } from '../common/status.ts'
 import { remove, type StoredScan, usePages } from './documents.ts'
-import { withOwnTextMarked } from './old-data.ts'
+import { withoutNeedlessLayers } from './old-data.ts'
 import { originalOf } from './original.ts'
 import { pdfOfPhotos, plainText, withTextLayers } from './output.ts'
 import { isDoubtful, type Original, type Page } from './page.ts'
@@ -43,9 +43,10 @@ export function ScanView({ keeper, stored, isNewest }: Props) {
   async function downloadPdf() {
     setNote('Fetching the original… If the device that has it is away, choose the same file again here.')
     const { pdf } = await originalOf(job).finally(() => setNote(''))
-    const searchable = pdf ? await withTextLayers(pdf, await withOwnTextMarked(pdf, all)) : await pdfOfPhotos(all)
-    if (searchable === pdf) setNote('The PDF is unchanged, because each page has text, is empty or was not read.')
-    saveAs(`${stem} (searchable).pdf`, searchable)
+    const searchable = pdf ? await withTextLayers(pdf, await withoutNeedlessLayers(pdf, all)) : await pdfOfPhotos(all)
+    const isUnchanged = searchable === pdf
+    if (isUnchanged) setNote('The PDF is unchanged, because each page has text, is empty or was not read.')
+    saveAs(isUnchanged ? `${stem}.pdf` : `${stem} (searchable).pdf`, searchable)
   }
 
   return (
@@ -102,7 +103,9 @@ const PageView = memo(({ page, title }: { page: Page; title: string }) => {
       </a>
       <div>
         <h3>{title}</h3>
-        {page.hasOwnText && <p className="hint">This page already has text, so it stays as it is in the PDF.</p>}
+        {page.hasOwnText && !page.layer && (
+          <p className="hint">This page already has text, so it stays as it is in the PDF.</p>
+        )}
         {isDoubtful(page) && (
           <p className="doubtful">Read with low confidence. Is the page upright, sharp and in English?</p>
         )}

@@ -147,6 +147,8 @@ test('the OCR tool names the cause if it cannot open a file, and reads photos as
   await expect(page.getByRole('status')).toContainText(/1 of 1 pages read.*so you can reload/)
   const darkest = async () => (await sharp(await page.locator('.pages img').screenshot()).stats()).channels[0]?.min
   await expect.poll(darkest, 'the preview shows the letters').toBeLessThan(200)
+  const [unchanged] = await Promise.all([page.waitForEvent('download'), press(page, 'Download searchable PDF')])
+  expect(unchanged.suggestedFilename()).toBe('letter.pdf')
   expect(loads, 'one model serves both documents').toBe(1)
 })
 
@@ -190,7 +192,7 @@ test('the OCR tool tells a damaged picture from a blank sheet, and opens older d
   await expect(textsOf(page)).toHaveText([/sheet 2 of/, /sheet 1 of/])
 })
 
-/** Returns a PDF with these pages: typed, empty, turned and cropped, upside down, Japanese, stamped. */
+/** Returns a PDF with these pages: typed, empty, turned and cropped, upside down, Japanese, and two stamped. */
 async function mixedPdf(): Promise<Buffer> {
   const mixed = await PDFDocument.load(await typedPdf('Größe, señal, smørbrød'))
   mixed.addPage([200, 100])
@@ -218,7 +220,8 @@ async function mixedPdf(): Promise<Buffer> {
     showText(PDFHexString.of('54088a08')),
     endText(),
   )
-  addScannedPage(mixed, await printed(lines, [240, 120])).drawText('Copy', { x: 0.1, y: 0.1, size: 0.06 })
+  for (const turn of [0, 180])
+    addScannedPage(mixed, await printed(lines, [240, 120], turn)).drawText('Copy', { x: 0.1, y: 0.1, size: 0.06 })
   return Buffer.from(await mixed.save())
 }
 
@@ -231,22 +234,24 @@ test('the OCR tool adds text to the original, flags a doubtful page, and gives t
   await prepare(page)
   await page.goto(ocrTool)
   await page.getByLabel('Choose files').setInputFiles(pdf('mixed.pdf', original))
-  await expect(page.getByRole('status')).toContainText('6 of 6 pages read.')
+  await expect(page.getByRole('status')).toContainText('7 of 7 pages read.')
   await expect(page.locator('.pages li')).toContainText([
     /already has text.*Größe, señal, smørbrød/,
     'No text was found',
     'Harbour office',
     'low confidence',
     /already has text.*合計/,
-    /already has text.*Harbour office/,
+    /^Page 6Harbour office/,
+    /already has text.*low confidence.*Copy/,
   ])
-  await expect(page.getByText('Check the text of page 4.')).toBeVisible()
+  await expect(page.getByText('Check the text of pages 4, 7.')).toBeVisible()
   await checkAppearance(page, info)
   const searchable = readFileSync(await download(page, 'Download searchable PDF'))
   expect(pixelsOf(searchable)).toBe(pixelsOf(original))
-  expect(searchable.length - original.length).toBeLessThan(2 * 20_000)
-  for (const number of [1, 2, 5, 6]) expect(placesOf(searchable, number)).toEqual(placesOf(original, number))
+  expect(searchable.length - original.length).toBeLessThan(3 * 20_000)
+  for (const number of [1, 2, 5, 7]) expect(placesOf(searchable, number)).toEqual(placesOf(original, number))
   expect(placesOf(searchable, 3)[0]).toEqual({ word: 'Harbour', x: expect.closeTo(30, -1), y: expect.closeTo(26, -1) })
+  expect(placesOf(searchable, 6).map(({ word }) => word)).toEqual(expect.arrayContaining(['Harbour', 'noon', 'Copy']))
 
   const locked = await protectedCopy(await scanOf(await drawPages(page, 1, 2)))
   await page.getByLabel('Choose files').setInputFiles(pdf('protected.pdf', locked))

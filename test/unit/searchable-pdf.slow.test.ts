@@ -3,13 +3,14 @@ import { readFileSync } from 'node:fs'
 import { degrees, PDFDocument, PDFName, PDFString } from 'pdf-lib'
 import { expect, test } from 'vitest'
 import { pdfOfPhotos } from '../../examples/ocr/output.ts'
-import { isDoubtful, isPage, type Page } from '../../examples/ocr/page.ts'
+import { isDoubtful, isPage, isScan, type Page } from '../../examples/ocr/page.ts'
 import { addScannedPage, pixelsOf, placesOf, poppler, printed, protectedCopy } from '../fixtures/scans.ts'
 import { bytesOf, LINES, read, SIZE, scanned, write } from './searchable-pdf.ts'
 
 const paper = await printed(LINES, SIZE)
 const scan = await scanned(paper)
 const [page] = (await read(scan)) as [Page]
+const { layer: _, ...typed } = { ...page, hasOwnText: true }
 
 /** The words of `paper`, within 5 points, on a page that has lost these margins. */
 const wordsAt = (left = 0, top = 0) =>
@@ -71,7 +72,7 @@ test('typed, empty and unread pages, links, forms, bookmarks and metadata stay a
   pdf.setProducer('A scanner')
   const original = await pdf.save()
 
-  const searchable = await write(original, [{ ...page, hasOwnText: true }, { ...page, text: ' \n' }, page, undefined])
+  const searchable = await write(original, [typed, { ...page, text: ' \n' }, page, undefined])
   expect([1, 2, 3, 4].map((n) => placesOf(searchable, n))).toEqual([placesOf(original, 1), [], wordsAt(), []])
   expect(pixelsOf(searchable)).toBe(pixelsOf(original))
   expect(String(poppler('pdfinfo', searchable, '-url'))).toContain('example.org/terms')
@@ -80,6 +81,13 @@ test('typed, empty and unread pages, links, forms, bookmarks and metadata stay a
   expect(String(after.context.lookup(bookmark))).toContain('Opening hours')
   expect(after.getForm().getFields()).toHaveLength(1)
   expect(after.getProducer()).toBe('A scanner')
+})
+
+test('a scan with a stamp gets its text, and a typed page is no scan', async () => {
+  const stamps = ['', '7\n', 'Scanned with the office scanner\n']
+  for (const stamp of stamps) expect(isScan(stamp, { ...page, text: page.text + stamp }), stamp).toBe(true)
+  expect(isScan(LINES, page)).toBe(false)
+  expect(placesOf(await write(scan, [{ ...page, hasOwnText: true }]), 1)).toEqual(wordsAt())
 })
 
 test('a linearized PDF with object streams keeps its title and author', async () => {
@@ -130,7 +138,7 @@ test('a PDF that cannot be changed is refused with the reason, unless it needs n
   const locked = await protectedCopy(scan)
   expect(pixelsOf(locked)).toBe(pixelsOf(scan))
   await expect(write(locked, [page])).rejects.toThrow(/protected against changes.*still download its text/)
-  expect(await write(locked, [{ ...page, hasOwnText: true }])).toEqual(locked)
+  expect(await write(locked, [typed])).toEqual(locked)
   const signed = await PDFDocument.load(scan)
   signed.context.register(signed.context.obj({ FT: 'Sig', V: { ByteRange: [0, 1, 2, 3] } }))
   await expect(write(await signed.save(), [page])).rejects.toThrow('invalidate its signature')
