@@ -2,11 +2,12 @@
 import { useEffect, useState } from 'react'
 import { useKeeperState, useValue } from 'tabkeeper/react'
 import { offerReload } from '../common/reload.ts'
-import { Boards } from './boards.tsx'
+import { Boards, RemoveBoard, useRemembered } from './boards.tsx'
 import { Columns } from './cards.tsx'
 import { Editor } from './editor.tsx'
 import { Invite } from './invite.tsx'
-import { People, useMe, usePresence } from './people.tsx'
+import { People, THIS_TAB, useMe, usePresence } from './people.tsx'
+import { explain } from './problems.ts'
 import { Report } from './report.tsx'
 
 export function Board({ name }: { readonly name: string }) {
@@ -17,17 +18,24 @@ export function Board({ name }: { readonly name: string }) {
   const [me, rename] = useMe()
   // The card whose editor is open, and whether this page has its lock.
   const [opened, setOpened] = useState<string | null>(null)
+  const [closed, setClosed] = useState<string | null>(null)
   const [hasLock, setHasLock] = useState(false)
-  const tabs = usePresence({ ...me, editing: hasLock ? opened : null })
-  const editorOf = (card: string) => tabs.find(({ editing }) => editing === card)
+  const tabs = usePresence(me, hasLock ? opened : null)
+  // Without a connection, the list still has what this tab announced before.
+  const editorOf = (card: string) => tabs.find(({ tab, editing }) => editing === card && tab !== THIS_TAB)
   const shownTitle = title.trim() || 'Untitled board'
   useEffect(() => {
     document.title = shownTitle
   }, [shownTitle])
+  useRemembered(name, keeper === null || titleStatus.isPending ? null : shownTitle, error !== null)
+  useEffect(() => {
+    window.onbeforeunload = titleStatus.isSaving && state !== 'connected' ? (event) => event.preventDefault() : null
+  }, [titleStatus.isSaving, state])
+  const waiting = keeper ? 'Not connected. New cards are sent when the connection is back.' : 'Connecting…'
 
   return (
     <>
-      <Boards current={name} title={keeper === null || titleStatus.isPending ? null : shownTitle} />
+      <Boards current={name} />
       <main>
         <header>
           <h1 aria-label={shownTitle}>
@@ -40,18 +48,21 @@ export function Board({ name }: { readonly name: string }) {
               onChange={({ target }) => setTitle(target.value)}
             />
           </h1>
-          <p role="status">
-            {error === null && !isOutdated && state !== 'connected' && (notice?.message ?? 'Connecting…')}
-          </p>
+          <p role="status">{error === null && !isOutdated && state !== 'connected' && explain(notice, waiting)}</p>
           {keeper && !isOutdated && <Invite keeper={keeper} />}
         </header>
-        <p role="alert">{(error ?? titleStatus.error)?.message}</p>
+        <p role="alert">
+          {error
+            ? explain(error, 'The board could not be opened. Reload this page to try again.')
+            : titleStatus.error && `The title may not have been saved. ${explain(titleStatus.error)}`}
+        </p>
         {keeper && !isOutdated && (
           <div className="layout">
-            <Columns keeper={keeper} editorOf={editorOf} open={setOpened} />
+            <Columns keeper={keeper} editorOf={editorOf} closed={opened === null ? closed : null} open={setOpened} />
             <aside>
               <People me={me} rename={rename} tabs={tabs} />
               <Report keeper={keeper} me={me} />
+              <RemoveBoard keeper={keeper} name={name} />
             </aside>
           </div>
         )}
@@ -60,9 +71,13 @@ export function Board({ name }: { readonly name: string }) {
             key={opened}
             keeper={keeper}
             id={opened}
+            me={me}
             other={editorOf(opened)}
             onLock={setHasLock}
-            close={() => setOpened(null)}
+            close={() => {
+              setClosed(opened)
+              setOpened(null)
+            }}
           />
         )}
       </main>

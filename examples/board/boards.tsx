@@ -1,43 +1,119 @@
 // The name in the address selects the board, so each tab keeps its own across a reload. Tabkeeper
 // remembers each board's secret, and this file remembers which boards there are.
 import { useEffect } from 'react'
-import { read, useStored, write } from './stored.ts'
+import { Keeper } from 'tabkeeper'
+import { namesBelow, read, remove, useStored, write } from './stored.ts'
+import { unsentPrefix } from './unsent.ts'
+import { useAction } from './use-action.ts'
 
 const KEY = 'board-example:boards'
+const LAST_USED = 'board-example:last-used'
 const NAME = /^[\w-]{1,40}$/
 
-/** The boards that this browser has opened, each as its name and its last known title. */
-type Known = readonly (readonly [name: string, title: string])[]
+/** The boards of this browser, each with its last known title, or null until it has opened. */
+type Known = readonly (readonly [name: string, title: string | null])[]
 
-const newName = () => crypto.randomUUID().slice(0, 8)
+const knownBoards = () => new Map(read<Known>(KEY, []))
+const forget = (name: string) =>
+  write(
+    KEY,
+    read<Known>(KEY, []).filter(([other]) => other !== name),
+  )
 
-/** Returns the name in the address. If there is none, it puts a known or a new one there. */
-export function chooseBoard(): string {
+function remember(name: string): string {
+  try {
+    if (!knownBoards().has(name)) write(KEY, [...knownBoards().set(name, null)])
+  } catch {
+    // The browser forbids storage, which the provider reports.
+  }
+  return name
+}
+
+const newBoard = () => remember(crypto.randomUUID().slice(0, 8))
+
+/**
+ * Returns the name in the address. If there is none, it puts a known or a new one there. Returns
+ * null for somebody else's board without its invitation, for which `openGroup` would create another.
+ */
+export function chooseBoard(): string | null {
   const address = new URL(location.href)
   const given = address.searchParams.get('board') ?? ''
-  const name = NAME.test(given) ? given : (read<Known>(KEY, []).at(-1)?.[0] ?? newName())
+  const known = knownBoards()
+  if (NAME.test(given)) return known.has(given) || address.hash.includes('tabkeeper=') ? remember(given) : null
+  const last = read(LAST_USED, '')
+  const name = known.has(last) ? last : ([...known.keys()].at(-1) ?? newBoard())
   address.searchParams.set('board', name)
   history.replaceState(history.state, '', address)
   return name
 }
 
-/** `title` is the current board's, or null while that is loading. */
-export function Boards({ current, title }: { readonly current: string; readonly title: string | null }) {
-  const known = useStored<Known>(KEY, [])
+/** Keeps the board's entry up to date. `title` is null while it is loading. */
+export function useRemembered(name: string, title: string | null, hasFailed: boolean): void {
   useEffect(() => {
-    if (title !== null) write(KEY, [...new Map(read<Known>(KEY, [])).set(current, title)])
-  }, [current, title])
+    // A link that has never worked leaves no entry.
+    if (hasFailed && knownBoards().get(name) === null) forget(name)
+    if (title === null) return
+    write(KEY, [...knownBoards().set(name, title)])
+    const markUsed = () => write(LAST_USED, name)
+    markUsed()
+    addEventListener('focus', markUsed)
+    return () => removeEventListener('focus', markUsed)
+  }, [name, title, hasFailed])
+}
 
+export function Boards({ current }: { readonly current: string | null }) {
   return (
     <nav aria-label="Boards">
-      {known.map(([name, label]) => (
+      {useStored<Known>(KEY, []).map(([name, title]) => (
         <a key={name} href={`?board=${name}`} aria-current={name === current ? 'page' : undefined}>
-          {label}
+          {title ?? 'Board'}
         </a>
       ))}
-      <button type="button" onClick={() => location.assign(`?board=${newName()}`)}>
+      <button type="button" onClick={() => location.assign(`?board=${newBoard()}`)}>
         + New board
       </button>
     </nav>
+  )
+}
+
+export function UnknownBoard() {
+  // The link differs from this address only after the #, so the browser would not load it.
+  useEffect(() => {
+    window.onhashchange = () => location.reload()
+  }, [])
+  return (
+    <>
+      <Boards current={null} />
+      <main>
+        <h1>This board is not in this browser</h1>
+        <p>
+          Its address alone gives no access. Ask somebody who has the board to press “Invite” and send you that link.
+        </p>
+      </main>
+    </>
+  )
+}
+
+export function RemoveBoard({ keeper, name }: { readonly keeper: Keeper; readonly name: string }) {
+  const { run, isRunning, error } = useAction()
+  async function removeBoard() {
+    if (!confirm('Remove this board from this browser? Cards that nobody else has are lost.')) return
+    await Keeper.forget({ ensemble: keeper.ensemble, force: true })
+    for (const id of namesBelow(unsentPrefix(keeper))) remove(unsentPrefix(keeper) + id)
+    forget(name)
+    location.replace(location.pathname)
+  }
+  return (
+    <>
+      <button
+        type="button"
+        className="danger"
+        disabled={isRunning}
+        onClick={() => run('The board was not removed.', removeBoard)}
+      >
+        Remove this board
+      </button>
+      <p role="alert">{error}</p>
+    </>
   )
 }

@@ -1,8 +1,10 @@
 // Each card is a node of its own, so that people can change different cards concurrently.
-import { type FormEvent, useState } from 'react'
-import { type Keeper, toJson } from 'tabkeeper'
+import { type FormEvent, useEffect, useState } from 'react'
+import type { Keeper } from 'tabkeeper'
 import { useValues } from 'tabkeeper/react'
 import { Avatar, nameOf, type Person } from './people.tsx'
+import { explain } from './problems.ts'
+import { useUnsent } from './unsent.ts'
 
 export const COLUMNS = ['To do', 'Doing', 'Done'] as const
 
@@ -15,13 +17,21 @@ export interface Card {
 interface Props {
   readonly keeper: Keeper
   readonly editorOf: (card: string) => Person | undefined
+  /** The card whose editor was closed last. */
+  readonly closed: string | null
   readonly open: (card: string) => void
 }
 
-export function Columns({ keeper, editorOf, open }: Props) {
+export function Columns({ keeper, editorOf, closed, open }: Props) {
   const { values, error } = useValues<Card>('/cards')
   const cards = values.flatMap(({ name, value }) => (value ? { id: name, ...value } : []))
-  if (error) return <p role="alert">{error.message}</p>
+  const { unsent, problem, add } = useUnsent(keeper)
+  // A card that moves gets a new button, which may appear only after its editor has closed.
+  const closedIn = cards.find(({ id }) => id === closed)?.column
+  useEffect(() => {
+    if (closed && closedIn && document.activeElement === document.body) document.getElementById(closed)?.focus()
+  }, [closed, closedIn])
+  if (error) return <p role="alert">The cards could not be read. {explain(error)}</p>
   return (
     <div className="columns">
       {COLUMNS.map((column) => {
@@ -34,7 +44,7 @@ export function Columns({ keeper, editorOf, open }: Props) {
             {own.map(({ id, title, notes }) => {
               const editor = editorOf(id)
               return (
-                <button key={id} type="button" className="card" onClick={() => open(id)}>
+                <button key={id} id={id} type="button" className="card" onClick={() => open(id)}>
                   <b>{title}</b>
                   {notes && <span className="notes">{notes}</span>}
                   {editor && (
@@ -45,31 +55,40 @@ export function Columns({ keeper, editorOf, open }: Props) {
                 </button>
               )
             })}
-            <NewCard keeper={keeper} column={column} />
+            {unsent.map(
+              ([id, card]) =>
+                card?.column === column && (
+                  <div key={id} className="card unsent">
+                    <b>{card.title}</b>
+                    <small>Only in this browser so far. {problem}</small>
+                  </div>
+                ),
+            )}
+            <NewCard column={column} add={add} />
           </section>
         )
       })}
+      <small className="help">Open a card to edit it, or to move it to another column.</small>
     </div>
   )
 }
 
-function NewCard({ keeper, column }: { readonly keeper: Keeper; readonly column: string }) {
+function NewCard({ column, add }: { readonly column: string; readonly add: (card: Card) => void }) {
   const [title, setTitle] = useState('')
   const [error, setError] = useState('')
-  function add(event: FormEvent) {
+  function submit(event: FormEvent) {
     event.preventDefault()
     if (title.trim() === '') return
-    const card: Card = { title: title.trim(), notes: '', column }
-    // The field is free for the next card immediately, even while the board pauses.
-    setTitle('')
-    setError('')
-    // The sequence number in a node's name keeps the cards in the order of their creation.
-    keeper
-      .create('/cards/card-', toJson(card), { mode: 'persistentSequential', parents: true })
-      .catch(({ message }: Error) => setError(`"${card.title}" may not have been added: ${message}`))
+    try {
+      add({ title: title.trim(), notes: '', column })
+      setTitle('')
+      setError('')
+    } catch {
+      setError('The card was not added, because this browser has no space for it.')
+    }
   }
   return (
-    <form className="new-card" onSubmit={add}>
+    <form className="new-card" onSubmit={submit}>
       <input
         aria-label={`New card in ${column}`}
         placeholder="+ Add a card"

@@ -1,15 +1,17 @@
 // Edits one card under a lock. The lock ends when the dialog or the tab closes.
 import { type FormEvent, useEffect, useRef, useState } from 'react'
 import { jsonOf, type Keeper, KeeperError, type Op, toJson } from 'tabkeeper'
-import { useLock } from 'tabkeeper/react'
+import { useKeeperState, useLock } from 'tabkeeper/react'
 import { type Card, COLUMNS } from './cards.tsx'
 import { nameOf, type Person } from './people.tsx'
+import { explain } from './problems.ts'
 import { useAction } from './use-action.ts'
 
 interface Props {
   readonly keeper: Keeper
   readonly id: string
-  /** The person who has announced that she edits this card. */
+  readonly me: Person
+  /** The person who has announced that she edits this card in another tab. */
   readonly other: Person | undefined
   readonly onLock: (hasLock: boolean) => void
   readonly close: () => void
@@ -17,10 +19,11 @@ interface Props {
 
 const CHANGED = 'Somebody has changed this card while you were away. Saving replaces that change.'
 
-export function Editor({ keeper, id, other, onLock, close }: Props) {
+export function Editor({ keeper, id, me, other, onLock, close }: Props) {
   const path = `/cards/${id}`
   const dialog = useRef<HTMLDialogElement>(null)
   const { hold, error: lockError } = useLock(`card:${id}`)
+  const { state } = useKeeperState()
   const { run, isRunning, error } = useAction()
   const [draft, setDraft] = useState<Card | null>(null)
   const [warning, setWarning] = useState('')
@@ -40,30 +43,34 @@ export function Editor({ keeper, id, other, onLock, close }: Props) {
       },
       (failure: Error) => {
         const isDeleted = failure instanceof KeeperError && failure.code === 'NoNode'
-        setWarning(isDeleted ? 'Somebody has deleted this card.' : failure.message)
+        setWarning(isDeleted ? 'Somebody has deleted this card.' : `The card could not be read. ${explain(failure)}`)
       },
     )
     return () => onLock(false)
   }, [keeper, path, hold, onLock])
 
   // The keeper refuses the write if this page has lost the lock without noticing.
-  const commit = (op: Op) => hold && run(() => keeper.multi([op]).then(close))
+  const commit = (op: Op) => hold && run('Your change may not have been saved.', () => keeper.multi([op]).then(close))
   function save(event: FormEvent) {
     event.preventDefault()
-    commit({ op: 'setData', path, data: toJson(draft) })
+    commit({ op: 'setData', path, data: toJson({ ...draft, title: draft?.title.trim() }) })
   }
   const canWrite = hold !== null && draft !== null && !isRunning
-  const waitsFor = other
-    ? `${nameOf(other)} is editing this card. It opens when it is your turn.`
-    : 'Waiting for this card…'
+  function status() {
+    if (state !== 'connected') return 'Not connected. Keep this open, and save when the connection is back.'
+    if (hold !== null) return ''
+    if (other === undefined) return 'Waiting for this card…'
+    if (other.id === me.id) return 'You are editing this card in another tab.'
+    return `${nameOf(other)} is editing this card. It opens when it is your turn.`
+  }
 
   return (
     <dialog ref={dialog} aria-label="Edit card" onClose={close}>
       <form onSubmit={save}>
         <h2>Edit card</h2>
-        <p role="status">{hold === null && waitsFor}</p>
+        <p role="status">{status()}</p>
         {draft && <Fields card={draft} change={setDraft} />}
-        <p role="alert">{error || lockError?.message || warning}</p>
+        <p role="alert">{error || (lockError && explain(lockError)) || warning}</p>
         <div className="buttons">
           {draft && (
             <button type="submit" className="primary" disabled={!canWrite}>
@@ -99,7 +106,8 @@ function Fields({ card, change }: { readonly card: Card; readonly change: (card:
   return (
     <>
       <label>
-        Title <input ref={title} required maxLength={120} {...field('title')} />
+        Title{' '}
+        <input ref={title} required pattern=".*\S.*" title="More than spaces" maxLength={120} {...field('title')} />
       </label>
       <label>
         Notes <textarea rows={4} maxLength={2000} {...field('notes')} />

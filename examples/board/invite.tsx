@@ -17,16 +17,21 @@ export function Invite({ keeper }: { readonly keeper: Keeper }) {
 
   return (
     <>
-      <button type="button" className={link ? '' : 'primary'} disabled={isRunning} onClick={() => run(toggle)}>
+      <button
+        type="button"
+        className={link ? '' : 'primary'}
+        disabled={isRunning}
+        onClick={() => run('The link was not created.', toggle)}
+      >
         {link ? 'Hide the link' : 'Invite'}
       </button>
       {link && (
         <div className="panel invite">
           <label>
-            Anyone with this link can read and change this board
+            Anyone with this link can read and change this board. The page's address is not enough
             <input readOnly value={link} onFocus={({ target }) => target.select()} />
           </label>
-          <button type="button" className="primary" onClick={() => run(() => copy(link))}>
+          <button type="button" className="primary" onClick={() => run('The link was not copied.', () => copy(link))}>
             {isCopied ? 'Copied' : 'Copy the link'}
           </button>
         </div>

@@ -12,8 +12,11 @@ export interface Person {
 
 /** What a tab announces. `editing` is the card whose lock it holds. */
 export interface Presence extends Person {
+  readonly tab: string
   readonly editing: string | null
 }
+
+export const THIS_TAB = crypto.randomUUID()
 
 const FIRST_VISIT: Person = { id: crypto.randomUUID(), name: '' }
 try {
@@ -30,8 +33,8 @@ export function useMe(): readonly [me: Person, rename: (name: string) => void] {
 }
 
 /** Announces this tab, and returns what all open tabs have announced. */
-export function usePresence(own: Presence): Presence[] {
-  useMembership('people', own)
+export function usePresence(me: Person, editing: string | null): Presence[] {
+  useMembership('people', { ...me, tab: THIS_TAB, editing })
   return useMembers<Presence>('people').members.flatMap(({ data }) => data ?? [])
 }
 

@@ -5,6 +5,7 @@ import { jsonOf, type Keeper, toJson } from 'tabkeeper'
 import { useTasks, useValue, useWorker } from 'tabkeeper/react'
 import { type Card, COLUMNS } from './cards.tsx'
 import { nameOf, type Person } from './people.tsx'
+import { explain } from './problems.ts'
 import { useAction } from './use-action.ts'
 
 interface Written {
@@ -56,14 +57,14 @@ export function Report({ keeper, me }: { readonly keeper: Keeper; readonly me: P
         <small>A report is a task, which any open page of this board may take.</small>
       )}
       <p role="status">{tasks.length > 0 && 'A report is in the queue.'}</p>
-      <button type="button" disabled={isRunning} onClick={() => run(ask)}>
+      <button type="button" disabled={isRunning} onClick={() => run('The report may not have been requested.', ask)}>
         Ask for a report
       </button>
       <label className="check">
         <input type="checkbox" checked={takesTasks} onChange={() => setTakesTasks(!takesTasks)} />
         This page takes tasks
       </label>
-      <p role="alert">{error || worker.error?.message}</p>
+      <p role="alert">{error || (worker.error && `This page takes no tasks. ${explain(worker.error)}`)}</p>
     </section>
   )
 }

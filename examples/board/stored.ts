@@ -16,12 +16,29 @@ export function write(key: string, value: unknown): void {
   dispatchEvent(new Event('storage'))
 }
 
+export function remove(key: string): void {
+  localStorage.removeItem(key)
+  dispatchEvent(new Event('storage'))
+}
+
+/** Returns the rest of each key that starts with `prefix`, sorted. */
+export const namesBelow = (prefix: string): string[] =>
+  Object.keys(localStorage)
+    .flatMap((key) => (key.startsWith(prefix) ? key.slice(prefix.length) : []))
+    .sort()
+
 function subscribe(listener: () => void): () => void {
   addEventListener('storage', listener)
   return () => removeEventListener('storage', listener)
 }
 
-export function useStored<T>(key: string, initial: T): T {
-  const text = useSyncExternalStore(subscribe, () => JSON.stringify(read(key, initial)))
+function useSnapshot<T>(get: () => T): T {
+  const text = useSyncExternalStore(subscribe, () => JSON.stringify(get()))
   return useMemo(() => JSON.parse(text), [text])
 }
+
+export const useStored = <T>(key: string, initial: T): T => useSnapshot(() => read(key, initial))
+
+/** Another tab may remove a key while it is listed. Its value is then null. */
+export const useStoredBelow = <T>(prefix: string): (readonly [name: string, value: T | null])[] =>
+  useSnapshot(() => namesBelow(prefix).map((name) => [name, read<T | null>(prefix + name, null)]))

@@ -4,6 +4,7 @@ import { checkAppearance } from './appearance.ts'
 import { test } from './applications.ts'
 import { run, start } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
+import { Relay } from './relay.ts'
 import { LogServer } from './server-vote.ts'
 
 const [opening = '', listing = '', editing = '', working = '', adding = ''] = blocksOf(
@@ -80,12 +81,13 @@ test.describe('the guide', () => {
 const MARKUP = '<img src=x onerror=alert(1)> stays text'
 const people = (page: Page) => page.getByRole('list', { name: 'People' }).getByRole('listitem')
 const column = (page: Page, name: string) => page.getByRole('region', { name })
+const menu = (page: Page) => page.getByRole('navigation').getByRole('link')
 const card = (page: Page, title: string) => page.getByRole('button', { name: title })
 
 async function addCard(page: Page, name: string, title: string): Promise<void> {
   await page.getByLabel(`New card in ${name}`).fill(title)
   await page.keyboard.press('Enter')
-  await expect(column(page, name)).toContainText(title)
+  await expect(column(page, name).getByRole('button', { name: title })).toBeVisible()
 }
 
 test('the example is shared by a link, and has people, locks, tasks and several boards', async ({
@@ -103,7 +105,19 @@ test('the example is shared by a link, and has people, locks, tasks and several 
   await ann.context().grantPermissions(['clipboard-read', 'clipboard-write'])
   await ann.getByRole('button', { name: 'Copy the link' }).click()
   await ann.getByRole('button', { name: 'Copied' }).waitFor()
-  await bob.goto(await ann.evaluate(() => navigator.clipboard.readText()))
+  const link = await ann.evaluate(() => navigator.clipboard.readText())
+
+  await test.step('neither the address nor a part of the link opens an empty board', async () => {
+    await bob.goto(link.slice(0, link.indexOf('#') + 40))
+    await expect(bob.getByRole('alert')).toContainText('This link is incomplete')
+    await bob.goto(ann.url())
+    await expect(bob.getByRole('heading')).toHaveText('This board is not in this browser')
+    await expect(bob.getByRole('textbox')).toHaveCount(0)
+    await expect(menu(bob)).toHaveCount(0)
+    await bob.screenshot({ path: info.outputPath('unknown.png') })
+  })
+
+  await bob.goto(link)
   await bob.getByLabel('Your name').fill('Bob')
   await expect(bob.getByLabel('Title of the board')).toHaveValue('Spring launch')
   await expect(card(bob, MARKUP)).toBeVisible()
@@ -137,7 +151,12 @@ test('the example is shared by a link, and has people, locks, tasks and several 
     await bob.getByRole('button', { name: 'Save' }).click()
     await expect(ann.getByLabel('Notes')).toHaveValue('In blue, and legible at 16 px.')
     await ann.getByLabel('Column').selectOption('Doing')
-    await ann.getByRole('button', { name: 'Save' }).click()
+    await ann.getByLabel('Title', { exact: true }).fill('  ')
+    await ann.keyboard.press('Enter')
+    await expect(ann.getByRole('dialog').locator('input:user-invalid')).toHaveCount(1)
+    await ann.getByLabel('Title', { exact: true }).fill('Draw a logo')
+    await ann.keyboard.press('Enter')
+    await expect(column(ann, 'Doing').getByRole('button', { name: 'Draw a logo' })).toBeFocused()
     await expect(column(bob, 'Doing')).toContainText('Draw a logo')
   })
 
@@ -154,7 +173,7 @@ test('the example is shared by a link, and has people, locks, tasks and several 
   await test.step('Bob has a second board, and returns to the first after Ann has left', async () => {
     await ann.close()
     await bob.getByRole('button', { name: 'New board' }).click()
-    await expect(bob.getByRole('link')).toHaveText(['Spring launch', 'Untitled board'])
+    await expect(menu(bob)).toHaveText(['Spring launch', 'Untitled board'])
     await addCard(bob, 'To do', 'Buy milk')
     await expect(card(bob, 'Draw a logo')).toHaveCount(0)
     await bob.getByRole('link', { name: 'Spring launch' }).click()
@@ -162,4 +181,89 @@ test('the example is shared by a link, and has people, locks, tasks and several 
     await addCard(bob, 'Done', 'Work alone')
     await expect(card(bob, 'Buy milk')).toHaveCount(0)
   })
+
+  await test.step('the board that was used last opens, and can be removed', async () => {
+    await bob.goto(`${applications}/examples/board/`)
+    await expect(card(bob, 'Work alone')).toBeVisible()
+    bob.once('dialog', (dialog) => void dialog.accept())
+    await bob.getByRole('button', { name: 'Remove this board' }).click()
+    await expect(card(bob, 'Buy milk')).toBeVisible()
+    await expect(menu(bob)).toHaveText(['Untitled board'])
+    await expect(bob.getByRole('link', { name: 'All examples' })).toHaveJSProperty('href', `${applications}/examples/`)
+  })
 })
+
+for (const { outage, tag } of [
+  { outage: 0, tag: [] },
+  { outage: 15_000, tag: ['@slow'] },
+])
+  test(
+    `the example keeps cards that are typed without a connection${outage > 0 ? ', also when the session expires' : ''}`,
+    { tag },
+    async ({ applications, page, complaints }, info) => {
+      const network = await Relay.to(Number(new URL(applications).port))
+      // On a slow machine, the page may still have the vote, and needs its connection to hand it over.
+      const cutOff = () =>
+        expect(async () => {
+          network.mode = 'refuse'
+          network.reset()
+          await expect(page.locator('header'))
+            .toContainText('Not connected', { timeout: 15_000 })
+            .catch((error) => {
+              network.mode = 'pass'
+              throw error
+            })
+        }).toPass({ intervals: [10_000] })
+      const type = async (title: string) => {
+        await page.getByLabel('New card in To do').fill(title)
+        await page.keyboard.press('Enter')
+      }
+      const unsent = page.locator('.unsent b')
+      const cards = page.locator('button.card b')
+      try {
+        await page.goto(`${network.url.replace('ws', 'http')}examples/board/`)
+        await addCard(page, 'To do', 'First')
+        // The signaling server gets the vote, so the page cannot write without it.
+        await page.getByRole('button', { name: 'Invite' }).click()
+        await page.getByRole('button', { name: 'Hide the link' }).click()
+        await card(page, 'First').click()
+        await page.getByLabel('Notes').waitFor()
+        await cutOff()
+        await expect(page.getByRole('dialog').getByRole('status')).toContainText('Not connected')
+        await page.getByRole('button', { name: 'Cancel' }).click()
+        await expect(page.getByText('is editing')).toHaveCount(0)
+        await type('Second')
+        await page.waitForTimeout(outage)
+        for (const title of ['Third', 'Fourth']) await type(title)
+        await expect(unsent).toHaveText(['Second', 'Third', 'Fourth'])
+        for (const width of [390, 1280]) {
+          await page.setViewportSize({ width, height: 800 })
+          await page.screenshot({ path: info.outputPath(`unsent-${width}.png`), fullPage: true })
+        }
+        const stored = await page.evaluate(() =>
+          Object.entries(localStorage).filter(([key]) => key.includes(':unsent:')),
+        )
+        network.mode = 'pass'
+        await expect(cards).toHaveText(['First', 'Second', 'Third', 'Fourth'])
+        await expect(page.getByRole('alert')).toHaveCount(0)
+
+        // A page that has closed before the replies leaves its cards stored, and they are sent again.
+        await card(page, 'Third').click()
+        await page.getByRole('button', { name: 'Delete' }).click()
+        await expect(page.getByRole('dialog')).toHaveCount(0)
+        await cutOff()
+        await type('Fifth')
+        await page.evaluate((entries) => void Object.assign(localStorage, Object.fromEntries(entries)), stored)
+        const address = page.url()
+        await page.goto('about:blank')
+        network.mode = 'pass'
+        await page.goto(address)
+        await expect(cards).toHaveText(['First', 'Second', 'Fourth', 'Fifth'])
+        await expect(unsent).toHaveCount(0)
+        expect(complaints.splice(0).filter((one) => !/WebSocket|ERR_/.test(one))).toEqual([])
+      } finally {
+        await page.goto('about:blank')
+        await network.close()
+      }
+    },
+  )

@@ -88,6 +88,13 @@ async function signIn(page: Page): Promise<void> {
   await showing('Switch account')(page)
 }
 
+/** The example opens only the boards that this browser lists. */
+async function ownBoard(page: Page): Promise<void> {
+  await page.evaluate(() => localStorage.setItem('board-example:boards', '[["plan", "Plan"]]'))
+  await page.reload()
+  await enabling('h1 input')(page)
+}
+
 const EXAMPLES: readonly Example[] = [
   { name: 'one-tab-polls', opened: showing('This tab asks the API') },
   { name: 'shared-settings', opened: enabling('input') },
@@ -96,7 +103,7 @@ const EXAMPLES: readonly Example[] = [
   { name: 'who-is-here', opened: showing('(you)') },
   { name: 'outbox', target: { ensemble: 'outbox-work' }, opened: signIn },
   { name: 'invitation', target: { group: 'note' }, opened: enabling('textarea') },
-  { name: 'board', query: '?board=plan', target: { group: 'board-plan' }, opened: enabling('h1 input') },
+  { name: 'board', query: '?board=plan', target: { group: 'board-plan' }, opened: ownBoard },
   // The OCR tool has the same frame.
   { name: 'convert-photos', target: { group: 'photos' }, opened: showing('Convert on this device') },
 ]
