@@ -41,7 +41,7 @@ function Volunteer() {
   const { startWorker, slots, words } = useTool()
   const options = { slots, device: deviceName, keepAwake: true }
   const { isFit, problem } = useFitness()
-  const { done, ended, notice, error } = useWorkFor(isFit ? location.href : null, startWorker, options)
+  const { connected, done, ended, notice, error } = useWorkFor(isFit ? location.href : null, startWorker, options)
   useEffect(() => offerReload(error ?? notice), [error, notice])
   if (problem) return <p role="alert">{problem}</p>
   return (
@@ -51,7 +51,8 @@ function Volunteer() {
         {ended ? 'Your link has ended. Thank you!' : 'Keep this page open to help.'}
       </p>
       <p role="alert">
-        {error?.message ?? (notice && !ended && 'Waiting for the device that invited you. Is its page still open?')}
+        {error?.message ??
+          (notice && !connected && !ended && 'Waiting for the device that invited you. Is its page still open?')}
       </p>
     </div>
   )

@@ -29,8 +29,8 @@ interface Props {
   readonly accept: string
   /** The address of each file of the sample, by its name. */
   readonly sample: Readonly<Record<string, string>>
-  /** Takes the files, sorted by path, and resolves with a note for the user. */
-  readonly add: (chosen: readonly Chosen[]) => Promise<string>
+  /** Takes the files, sorted by path. The message of its error is shown. */
+  readonly add: (chosen: readonly Chosen[]) => Promise<void>
 }
 
 export function Picker({ legend, label, accept, sample, add }: Props) {
@@ -48,13 +48,15 @@ export function Picker({ legend, label, accept, sample, add }: Props) {
       .map((file) => ({ path: file.relativePath.replace(/^\.?\//, ''), file }))
       .filter(({ path }) => !SYSTEM_FILE.test(path))
       .sort((a, b) => compare(a.path, b.path))
-    setNote(chosen.length === 0 ? 'No files were found there.' : await add(chosen))
+    if (chosen.length === 0) setNote('No files were found there.')
+    else await add(chosen)
   }
   const take = (event: SyntheticEvent) => read(event).catch(({ message }) => setProblem(message))
 
   async function addSample() {
+    setNote('')
     setProblem('')
-    setNote(await add(await Promise.all(Object.entries(sample).map(fetchSample))))
+    await add(await Promise.all(Object.entries(sample).map(fetchSample)))
   }
 
   return (

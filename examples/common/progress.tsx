@@ -1,14 +1,28 @@
 // Shows how far the work is, and the time left.
 import { useEffect, useEffectEvent, useState } from 'react'
-import { closingAdvice, type Sample, type Situation, type Totals, timeLeft } from './status.ts'
+import { useTasks } from 'tabkeeper/react'
+import { closingAdvice, count, type Sample, type Situation, type Totals, timeLeft } from './status.ts'
 import { useTool } from './tool.ts'
 
 /** The estimate uses about this many seconds, so that it follows devices that join or leave. */
 const SAMPLES = 60
 
 export function Progress({ totals, here, isPaused }: { totals: Totals; here: Situation; isPaused?: boolean }) {
-  const { words } = useTool()
+  const { name, words } = useTool()
   const { total, open, done, failed } = totals
+  // A volunteer is not trusted to declare a file damaged, so such a task waits for a member.
+  const { tasks } = useTasks(open > 0 && !here.isAnyWorking ? name : null, { state: ['waiting', 'running'] })
+  const needsMember = tasks.length > 0 && tasks.every(({ reasonCode }) => reasonCode === 'worker-unfit')
+  function outlook() {
+    if (isPaused) return <p>Paused on all devices.</p>
+    if (!needsMember) return <TimeLeft open={open} ended={done + failed} />
+    return (
+      <p>
+        No volunteer could {words.verb} the remaining {count(open, words.item)}. To finish, turn on “{words.toggle}” on
+        one of your devices.
+      </p>
+    )
+  }
   return (
     <>
       <progress value={done + failed} max={total} aria-label="Progress" />
@@ -17,7 +31,7 @@ export function Progress({ totals, here, isPaused }: { totals: Totals; here: Sit
           {done} of {total} {words.item}s {words.done}
           {failed > 0 && `, ${failed} failed`}.
         </p>
-        {open > 0 && (isPaused ? <p>Paused on all devices.</p> : <TimeLeft open={open} ended={done + failed} />)}
+        {open > 0 && outlook()}
         <p className="hint">{closingAdvice(isPaused ? { ...totals, open: 0 } : totals, here, words)}</p>
       </div>
     </>

@@ -30,6 +30,8 @@ export interface Situation {
   readonly isWorking: boolean
   /** Whether another of the user's devices is connected. Volunteers store nothing. */
   readonly hasOthers: boolean
+  /** Whether any of the user's own devices works. */
+  readonly isAnyWorking: boolean
 }
 
 /** Returns whether this page may close, as advice. */

@@ -1,12 +1,13 @@
 // Saves the album as a ZIP file. A download that starts during a job ends with its last photo.
-// Of a paused job, it has the photos that are done.
+// If the album is paused, before or during the download, it ends with the photos that are done.
 import { downloadZip } from 'client-zip'
-import { useState } from 'react'
+import { useEffect, useRef, useState } from 'react'
 import { KeeperError } from 'tabkeeper'
 import { Action } from '../common/action.tsx'
 import { saveAs } from '../common/save.ts'
 import { count } from '../common/status.ts'
-import { converted, pathOf, retry, type Selection, withNames } from './album.ts'
+import { converted, pathOf, retry, withNames } from './album.ts'
+import type { Current } from './replaced.ts'
 
 declare const showSaveFilePicker: ((options: { suggestedName: string }) => Promise<FileSystemFileHandle>) | undefined
 
@@ -14,13 +15,20 @@ const FILE_NAME = 'photos.zip'
 /** After this many milliseconds without a photo, the page explains what it waits for. */
 const STALLED_AFTER = 10_000
 
-export function Download({ album }: { album: readonly Selection[] }) {
+export function Download({ album, isPaused }: { album: readonly Current[]; isPaused: boolean }) {
   const [running, setRunning] = useState<AbortController>()
   const [isStalled, setStalled] = useState(false)
   const [note, setNote] = useState('')
+  const pause = useRef<AbortController>(null)
+  useEffect(() => {
+    if (isPaused) pause.current?.abort()
+  }, [isPaused])
 
   async function download() {
     const stop = new AbortController()
+    pause.current = new AbortController()
+    if (isPaused) pause.current.abort()
+    const paused = pause.current.signal
     const names = new Set<string>()
     let isIncomplete = false
     let timer: ReturnType<typeof setTimeout> | undefined
@@ -34,9 +42,8 @@ export function Download({ album }: { album: readonly Selection[] }) {
     async function* entries() {
       report()
       for (const selection of await withNames(album)) {
-        const { paused, open } = selection.listed!.progress
         try {
-          for await (const { index, value } of converted(selection, stop.signal, { wait: !paused || open === 0 })) {
+          for await (const { index, value } of untilPaused(selection, stop.signal, paused)) {
             report()
             yield { name: takeName(pathOf(selection, index), names), input: value }
           }
@@ -50,7 +57,8 @@ export function Download({ album }: { album: readonly Selection[] }) {
     try {
       await save(() => downloadZip(entries()))
       const missing = isIncomplete ? ' Others are missing, because they are on a device that is away.' : ''
-      setNote(`Saved ${count(names.size, 'photo')}.${missing}`)
+      const rest = paused.aborted ? ' The album was paused, so download it again when all are converted.' : ''
+      setNote(`Saved ${count(names.size, 'photo')}.${missing}${rest}`)
     } catch (error) {
       setNote('')
       // Closing the browser's dialog causes an AbortError.
@@ -75,6 +83,20 @@ export function Download({ album }: { album: readonly Selection[] }) {
       </p>
     </>
   )
+}
+
+/** Yields the results in order. Once `paused` has aborted, it waits for no open photo. */
+async function* untilPaused(selection: Current, stop: AbortSignal, paused: AbortSignal) {
+  let last = -1
+  try {
+    for await (const result of converted(selection, AbortSignal.any([stop, paused]))) {
+      last = result.index
+      yield result
+    }
+  } catch (error) {
+    if (!paused.aborted) throw error
+    for await (const result of converted(selection, stop, { wait: false })) if (result.index > last) yield result
+  }
 }
 
 /** Returns a name that is not taken, even on a file system that ignores case. */

@@ -26,7 +26,3 @@ export function fromOldSelection(old: OldSelection, listed: Listed | undefined):
     shared: { ...settings, photos, skipped },
   }
 }
-
-/** A job must be resumed with the value that it has. Its ids have no prefix. */
-export const orOldShared = async (id: string, shared: Settings, listed: Listed | undefined): Promise<unknown> =>
-  /^(photos|skipped)-/.test(id) ? shared : listed?.job.shared()

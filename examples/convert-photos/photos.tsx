@@ -5,23 +5,13 @@ import { useValue, useWorker } from 'tabkeeper/react'
 import { Action } from '../common/action.tsx'
 import { Devices, useDevices } from '../common/devices.tsx'
 import { useFitness } from '../common/fitness.ts'
-import { useFailures } from '../common/loaded.ts'
 import { type Chosen, Picker } from '../common/picker.tsx'
 import { Progress } from '../common/progress.tsx'
 import { count, totalsOf } from '../common/status.ts'
 import { useTool } from '../common/tool.ts'
-import {
-  addFiles,
-  clear,
-  DEFAULT_SETTINGS,
-  type Listed,
-  openJobs,
-  pathOf,
-  QUEUE,
-  retry,
-  type Selection,
-} from './album.ts'
+import { addFiles, clear, DEFAULT_SETTINGS, openJobs, pathOf, QUEUE, retry } from './album.ts'
 import { Download } from './download.tsx'
+import type { Current } from './replaced.ts'
 import { type Savings, savingsText, useSavings } from './savings.ts'
 import { SettingsFields } from './settings.tsx'
 import { Thumbnails } from './thumbnails.tsx'
@@ -42,15 +32,15 @@ export function Photos({ keeper }: { keeper: Keeper }) {
   const worker = useWorker(isWorking ? QUEUE : null, startWorker, { slots, renewAfter: 50, keepAwake: true })
   const devices = useDevices(keeper, isWorking && worker.error === null)
   const hasOthers = devices.some(({ isOwn }) => !isOwn)
+  const isAnyWorking = devices.some((device) => device.isWorking)
   const [settings, setSettings, stored] = useValue('/settings', DEFAULT_SETTINGS)
 
-  const { album, jobs, skipped, isPending, error } = useAlbum()
+  const { album, current, jobs, skipped, isPending, error } = useAlbum()
   const [savings, setSavings] = useState<Record<string, Savings>>({})
   const onSavings = useCallback<OnSavings>((key, saved) => setSavings((all) => ({ ...all, [key]: saved })), [])
-  const withPhotos = album.filter((selection) => selection.total > 0)
-  const total = withPhotos.reduce((sum, selection) => sum + selection.total, 0)
+  const total = current.reduce((sum, selection) => sum + selection.total, 0)
   const totals = totalsOf(
-    withPhotos.map(({ listed }) => listed!.progress),
+    current.map(({ progress }) => progress),
     total,
   )
   const running = openJobs(jobs, { paused: false })
@@ -59,15 +49,21 @@ export function Photos({ keeper }: { keeper: Keeper }) {
 
   const [adding, setAdding] = useState(0)
   const isAdding = adding > 0
+  const [note, setNote] = useState('')
+  if (album.length === 0 && note !== '') setNote('')
   async function add(chosen: readonly Chosen[]) {
+    setNote('')
     setAdding((n) => n + 1)
     try {
-      const known = chosen.length - (await addFiles(keeper, album, chosen, settings))
-      return known > 0 ? `The album already listed ${count(known, 'file')} of these.` : ''
+      const { known, replacing } = await addFiles(keeper, album, chosen, { settings, isPaused })
+      const notes = [
+        replacing > 0 && `Replaced ${count(replacing, 'photo')} of the same name.`,
+        known > 0 && `The album already listed ${count(known, 'file')} of these.`,
+      ]
+      setNote(notes.filter(Boolean).join(' '))
     } catch (error) {
       // The user has cleared the album meanwhile.
-      if (error instanceof TaskCancelledError) return ''
-      throw error
+      if (!(error instanceof TaskCancelledError)) throw error
     } finally {
       setAdding((n) => n - 1)
     }
@@ -88,13 +84,18 @@ export function Photos({ keeper }: { keeper: Keeper }) {
             sample={SAMPLE}
             add={add}
           />
-          {total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers }} isPaused={isPaused} />}
-          <p id="savings">{savingsText(album.flatMap(({ key }) => savings[key] ?? []))}</p>
+          <p className="hint" aria-live="polite">
+            {isAdding ? 'Reading and storing your files…' : note}
+          </p>
+          {total > 0 && (
+            <Progress totals={totals} here={{ isAdding, isWorking, hasOthers, isAnyWorking }} isPaused={isPaused} />
+          )}
+          <p id="savings">{savingsText(current.flatMap(({ key }) => savings[key] ?? []))}</p>
           <div className="buttons">
             {running.length > 0 && <Action run={() => Promise.all(running.map((job) => job.pause()))}>Pause</Action>}
             {paused.length > 0 && <Action run={() => Promise.all(paused.map((job) => job.resume()))}>Continue</Action>}
-            {totals.done > 0 && <Download album={withPhotos} />}
-            {totals.failed > 0 && <Action run={() => retry(withPhotos)}>Retry failures</Action>}
+            {totals.done > 0 && <Download album={current} isPaused={isPaused} />}
+            {totals.failed > 0 && <Action run={() => retry(current)}>Retry failures</Action>}
             {album.length > 0 && <Action run={confirmClear}>Clear</Action>}
           </div>
           <p role="alert">{(worker.error ?? error ?? stored.error)?.message}</p>
@@ -116,14 +117,8 @@ export function Photos({ keeper }: { keeper: Keeper }) {
           </p>
         )}
         <Names title={`${count(skipped.length, 'file')} skipped (no image that this browser reads)`} lines={skipped} />
-        {withPhotos.map((selection) => (
-          <Selected
-            key={selection.key}
-            keeper={keeper}
-            selection={selection}
-            listed={selection.listed!}
-            onSavings={onSavings}
-          />
+        {current.map((selection) => (
+          <Selected key={selection.key} keeper={keeper} selection={selection} onSavings={onSavings} />
         ))}
       </section>
     </div>
@@ -132,18 +127,16 @@ export function Photos({ keeper }: { keeper: Keeper }) {
 
 interface SelectedProps {
   readonly keeper: Keeper
-  readonly selection: Selection
-  readonly listed: Listed
+  readonly selection: Current
   readonly onSavings: OnSavings
 }
 
 /** Shows the problems and the photos of one selection. */
-function Selected({ keeper, selection, listed, onSavings }: SelectedProps) {
-  const { key, total, shared } = selection
-  const { progress } = listed
-  const savings = useSavings(keeper, selection, progress)
+function Selected({ keeper, selection, onSavings }: SelectedProps) {
+  const { key, total, shared, progress, failures } = selection
+  const savings = useSavings(keeper, selection)
   useEffect(() => onSavings(key, savings), [key, savings, onSavings])
-  const failed = useFailures(listed).map(({ index, failure }) => `${pathOf(selection, index)}: ${failure.message}`)
+  const failed = failures.map(({ index, failure }) => `${pathOf(selection, index)}: ${failure.message}`)
   const isIncomplete = progress.inputs !== 'adding' && progress.total < total
   return (
     <>
@@ -156,7 +149,7 @@ function Selected({ keeper, selection, listed, onSavings }: SelectedProps) {
           `Fetching the names of ${count(total, 'photo')} from your devices… Until then they are saved under numbers, and could be added twice.`}
       </p>
       <Names title={`${count(failed.length, 'photo')} failed`} lines={failed} />
-      <Thumbnails selection={selection} progress={progress} />
+      <Thumbnails selection={selection} />
     </>
   )
 }

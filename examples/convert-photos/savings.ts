@@ -1,10 +1,11 @@
 // Compares the sizes of the converted photos with those of their originals.
 import { useEffect, useState } from 'react'
-import type { JobProgress, Keeper } from 'tabkeeper'
+import type { Keeper } from 'tabkeeper'
 import { useValue } from 'tabkeeper/react'
 import { useDeviceId } from '../common/devices.tsx'
 import { count } from '../common/status.ts'
-import { converted, SAVINGS, type Selection } from './album.ts'
+import { converted, SAVINGS } from './album.ts'
+import type { Current } from './replaced.ts'
 import { useReading } from './use-reading.ts'
 
 /** The number of compared photos, and their sizes in bytes. */
@@ -27,7 +28,8 @@ const sum = (a: Savings, b: Savings): Savings => ({
  * one sums their sizes. It stores the sum, so that other devices and later visits fetch no photo.
  * They show no savings until that device has seen the job's end.
  */
-export function useSavings(keeper: Keeper, selection: Selection, progress: JobProgress): Savings {
+export function useSavings(keeper: Keeper, selection: Current): Savings {
+  const { progress } = selection
   const [savings, setSavings] = useState(NONE)
   const [counted] = useState(() => new Set<number>())
   const [stored, store, { isPending }] = useValue(`${SAVINGS}/${selection.key}`, NONE)

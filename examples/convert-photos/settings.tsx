@@ -25,7 +25,8 @@ export function SettingsFields({ settings, set }: { settings: Settings; set: (se
         </select>
       </label>
       <p className="hint">
-        These apply to the photos that you add next. To convert the same photos again, clear the album.
+        These apply to the photos that you add next. To convert the same photos again, clear the album. Another photo
+        with the same name and folder replaces the earlier one.
       </p>
     </div>
   )

@@ -1,9 +1,9 @@
 // Reads a job's results only as far as the user scrolls, and keeps just a thumbnail of each.
 import { memo, useRef, useState } from 'react'
-import type { JobProgress } from 'tabkeeper'
 import { fitness } from '../common/fitness.ts'
 import { useObjectUrl } from '../common/object-url.ts'
-import { converted, pathOf, type Selection } from './album.ts'
+import { converted, pathOf } from './album.ts'
+import type { Current } from './replaced.ts'
 import { useReading } from './use-reading.ts'
 
 /** The longer side of a thumbnail, in pixels. */
@@ -16,7 +16,8 @@ interface Thumbnail {
   readonly image: Blob | null
 }
 
-export function Thumbnails({ selection, progress }: { selection: Selection; progress: JobProgress }) {
+export function Thumbnails({ selection }: { selection: Current }) {
+  const { progress } = selection
   const { done } = progress
   const [made] = useState(() => new Map<number, Thumbnail>())
   const [shown, setShown] = useState<readonly Thumbnail[]>([])

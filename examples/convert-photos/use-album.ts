@@ -1,11 +1,16 @@
 // Follows the album, which is the queue's list of jobs.
 import { useEffect, useEffectEvent, useMemo, useState } from 'react'
+import type { ItemFailure } from 'tabkeeper'
 import { useJobs, useKeeperState, useValues } from 'tabkeeper/react'
-import { keyOf } from '../common/loaded.ts'
+import { keyOf, useLoaded } from '../common/loaded.ts'
 import { type Listed, type Meta, QUEUE, type Selection, type Shared, skippedIn } from './album.ts'
 import { fromOldSelection, OLD_LIST, type OldSelection } from './old-data.ts'
+import { currentOf, replacedIn } from './replaced.ts'
 
-/** Returns the selections of all devices, the oldest first, and the paths of the skipped files. */
+/**
+ * Returns the selections of all devices, the oldest first, and the paths of the skipped files.
+ * `current` has the selections with photos that were not replaced.
+ */
 export function useAlbum() {
   const { jobs, isPending, error } = useJobs<Meta, Blob>(QUEUE)
   const old = useValues<OldSelection>(OLD_LIST)
@@ -24,8 +29,23 @@ export function useAlbum() {
   ]
   const named = album.flatMap(({ key, shared }) => (shared ? key : [])).join()
   // biome-ignore lint/correctness/useExhaustiveDependencies: Progress changes the album, but no name.
-  const skipped = useMemo(() => skippedIn(album), [named])
-  return { album, jobs, skipped, isPending: isPending || old.isPending, error: error ?? old.error }
+  const { skipped, replaced } = useMemo(() => ({ skipped: skippedIn(album), replaced: replacedIn(album) }), [named])
+  const failures = useAllFailures(jobs)
+  const current = album.flatMap((selection) => {
+    const { key, listed } = selection
+    const one = listed && currentOf(selection, listed, replaced.get(key) ?? new Set(), failures(listed))
+    return one?.total ? one : []
+  })
+  return { album, current, jobs, skipped, isPending: isPending || old.isPending, error: error ?? old.error }
+}
+
+/** Returns a function that returns the failed items of a job. */
+function useAllFailures(jobs: readonly Listed[]): (listed: Listed) => readonly ItemFailure[] {
+  const failing = jobs.filter(({ progress }) => progress.failed > 0)
+  const state = failing.map((one) => `${keyOf(one)} ${one.progress.failed} ${one.progress.open === 0}`).join()
+  const load = async (one: Listed) => [keyOf(one), await one.job.failures()] as const
+  const loaded = useLoaded(state || null, async () => new Map(await Promise.all(failing.map(load))))
+  return (listed) => (listed.progress.failed > 0 && loaded?.get(keyOf(listed))) || []
 }
 
 /** Returns the `shared` value of each job by its key, as soon as it has arrived. */

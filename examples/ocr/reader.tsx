@@ -20,6 +20,7 @@ export function Reader({ keeper }: { keeper: Keeper }) {
   const { documents, isPending, error } = useDocuments(isWorking)
   const devices = useDevices(keeper, isWorking && error === null)
   const hasOthers = devices.some(({ isOwn }) => !isOwn)
+  const isAnyWorking = devices.some((device) => device.isWorking)
 
   const totals = totalsOf(
     documents.map(({ progress }) => progress),
@@ -33,7 +34,6 @@ export function Reader({ keeper }: { keeper: Keeper }) {
     const problems = await addFiles(chosen, (source) => addDocument(keeper, source))
     setAdding((n) => n - 1)
     if (problems.length > 0) throw new Error(problems.join('\n'))
-    return ''
   }
 
   if (isPending && !error) return <p>Loading your documents…</p>
@@ -49,8 +49,8 @@ export function Reader({ keeper }: { keeper: Keeper }) {
             add={add}
           />
           <p className="hint">{isAdding && 'Storing your files…'}</p>
-          {totals.total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers }} />}
-          {totals.open > 0 && <Loading />}
+          {totals.total > 0 && <Progress totals={totals} here={{ isAdding, isWorking, hasOthers, isAnyWorking }} />}
+          {totals.open > 0 && isAnyWorking && <Loading />}
           <p role="alert">{error?.message}</p>
         </section>
         <Devices

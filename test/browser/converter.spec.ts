@@ -120,16 +120,71 @@ test('the photo converter takes more photos during a job, lets a device leave, a
     expect((await shown(files.get(`${at + 1}.webp`))).equals(await shown(buffer)), name).toBe(true)
 })
 
-test('the photo converter names an edited photo, and adds the new ones', async ({ applications, openPage }) => {
+test('the photo converter replaces edited and repaired photos, and knows the others', async ({
+  applications,
+  openPage,
+}, info) => {
   const page = await openPage(`${applications}/examples/convert-photos/`)
-  const one = await photo('a.jpg')
-  // Bytes after the end of a JPEG are ignored.
-  const endingWith = (end: string) => ({ ...one, buffer: Buffer.concat([one.buffer, Buffer.from(end)]) })
-  await page.getByLabel('Choose photos').setInputFiles(endingWith('1'))
-  await expect(page.locator('figcaption')).toContainText(['a.jpg'])
-  await page.getByLabel('Choose photos').setInputFiles([endingWith('2'), await photo('b.jpg')])
-  await expect(page.getByText('The photos that start with a.jpg were edited')).toBeVisible()
-  await expect(page.getByRole('status')).toContainText('2 of 2 photos converted')
+  const status = page.getByRole('status')
+  const folder = info.outputPath('album')
+  mkdirSync(folder, { recursive: true })
+  // Bytes after the end of a JPEG are ignored, so all these files have the same size.
+  const save = async (name: string, width: number) =>
+    writeFileSync(join(folder, name), Buffer.concat([(await photo(name, 1, width)).buffer], 5000))
+  const choose = () => page.getByLabel('Choose a folder').setInputFiles(folder)
+  async function widths() {
+    const files = [...(await downloadWhole(page))]
+    return Object.fromEntries(
+      await Promise.all(files.map(async ([name, file]) => [name, (await sharp(file).metadata()).width - 32])),
+    )
+  }
+  await save('a.jpg', 10)
+  await save('b.jpg', 20)
+  await save('c.jpg', 30)
+  writeFileSync(join(folder, 'd.jpg'), Buffer.alloc(5000))
+  await page.getByLabel('Choose photos').setInputFiles(join(folder, 'a.jpg'))
+  await expect(status).toContainText('1 of 1 photos converted.')
+  await choose()
+  await expect(status).toContainText('3 of 4 photos converted, 1 failed.')
+
+  await save('b.jpg', 21)
+  await save('d.jpg', 40)
+  await choose()
+  await expect(page.getByText('Replaced 2 photos of the same name. The album already listed 2 files')).toBeVisible()
+  await expect(status).toContainText('4 of 4 photos converted.')
+  await expect(page.locator('details')).toHaveCount(0)
+  await expect(page.locator('#savings')).toContainText('in 4 photos')
+  await expect(page.locator('figcaption')).toContainText(['a.jpg', 'c.jpg', 'b.jpg', 'd.jpg'])
+  await expect(page.locator('figcaption')).toHaveCount(4)
+  expect(await widths()).toEqual({ 'a.webp': 10, 'album/b.webp': 21, 'album/c.webp': 30, 'album/d.webp': 40 })
+
+  await save('b.jpg', 20)
+  await choose()
+  await expect(page.getByText('Replaced 1 photo')).toBeVisible()
+  await expect(page.locator('figcaption')).toContainText(['a.jpg', 'c.jpg', 'd.jpg', 'b.jpg'])
+  expect(await widths()).toEqual({ 'a.webp': 10, 'album/b.webp': 20, 'album/c.webp': 30, 'album/d.webp': 40 })
+  page.once('dialog', (dialog) => void dialog.accept())
+  await press(page, 'Clear')
+  await expect(page.getByText('Your converted photos appear here')).toBeVisible()
+  await expect(page.getByText('already listed')).toHaveCount(0)
+})
+
+test('the photo converter says how to finish a photo that its volunteer cannot convert', async ({
+  applications,
+  browsers,
+}, info) => {
+  const [laptop, volunteer] = (await browsers(2)) as [Page, Page]
+  await laptop.goto(`${applications}/examples/convert-photos/`)
+  await laptop.getByLabel('Convert on this device').uncheck()
+  await volunteer.goto(await linkFrom(laptop, 'Add a volunteer', /volunteer#/))
+  const damaged = { name: 'a.jpg', mimeType: 'image/jpeg', buffer: Buffer.from('no photo') }
+  await laptop.getByLabel('Choose photos').setInputFiles([damaged, await photo('b.jpg')])
+  await expect(laptop.getByRole('status')).toContainText('No volunteer could convert the remaining 1 photo.')
+  await laptop.screenshot({ path: info.outputPath('stuck.png') })
+  await expect(volunteer.getByRole('status')).toContainText('You have converted 1 photo')
+  await expect(volunteer.getByRole('alert')).toHaveCount(0)
+  await laptop.getByLabel('Convert on this device').check()
+  await expect(laptop.getByRole('status')).toContainText('1 of 2 photos converted, 1 failed.')
 })
 
 test('the photo converter pauses across a reload, and continues', async ({ applications, openPage }, info) => {
@@ -142,17 +197,24 @@ test('the photo converter pauses across a reload, and continues', async ({ appli
   await expect(page.getByRole('list', { name: 'Devices' })).toContainText('paused')
   await input.setInputFiles(await Promise.all(['a.jpg', 'b.jpg', 'c.jpg'].map((name) => photo(name))))
   await expect(status).toContainText(/2 of 5 .* so you can reload/)
+  // A pause ends a download that waits for the next photo.
+  const download = downloadWhole(page)
+  await expect(page.getByText('Saving: 2 photos so far')).toBeVisible()
   await press(page, 'Pause')
+  expect((await download).size).toBe(2)
+  await expect(page.getByText('Saved 2 photos. The album was paused')).toBeVisible()
   await expect(status).toContainText('Paused on all devices')
   // The reload switches this device on again.
   await page.reload()
   await expect(page.getByRole('list', { name: 'Devices' })).toContainText('ready')
+  await input.setInputFiles(await photo('d.jpg'))
+  await expect(status).toContainText(/2 of 6 .* so you can reload/)
   await page.waitForTimeout(2000)
-  await expect(status).toContainText('2 of 5 photos converted.Paused on all devices')
+  await expect(status).toContainText('2 of 6 photos converted.Paused on all devices')
   await page.screenshot({ path: info.outputPath('paused.png') })
   expect((await downloadWhole(page)).size).toBe(2)
   await press(page, 'Continue')
-  await expect(status).toContainText('5 of 5 photos converted')
+  await expect(status).toContainText('6 of 6 photos converted')
   await expect(page.getByRole('button', { name: /Pause|Continue/ })).toHaveCount(0)
 })
 
@@ -172,6 +234,7 @@ test('the photo converter resumes interrupted adding, and cancels a download @sl
   await expect(page.getByText('Choose them again to continue')).toBeVisible()
   await page.getByLabel('Choose photos').setInputFiles(photos)
   await expect(page.getByRole('status')).toContainText('100 of 100 photos converted.', { timeout: 120_000 })
+  await expect(page.getByText('already listed')).toHaveCount(0)
   expect((await downloadWhole(page)).size).toBe(100)
 
   await page.getByLabel('Convert on this device').uncheck()
@@ -248,7 +311,7 @@ test('the photo converter shows, retries, extends and clears an album of 0.7', a
   await expect(page.locator('#savings')).toContainText('in 3 photos')
   await expect(page.locator('summary')).toHaveText(/^201 files skipped/)
   expect([...(await downloadWhole(page)).keys()]).toEqual(['a.webp', 'b.webp', 'c.webp'])
-  await expect(page.getByText('were added with other settings')).toHaveCount(0)
+  await expect(page.getByRole('alert')).toHaveCount(0)
   page.once('dialog', (dialog) => void dialog.accept())
   await press(page, 'Clear')
   await expect(page.getByText('Your converted photos appear here')).toBeVisible()
