@@ -44,8 +44,9 @@ export function Download({ album, isPaused }: { album: readonly Current[]; isPau
       for (const selection of await withNames(album)) {
         try {
           for await (const { index, value } of untilPaused(selection, stop.signal, paused)) {
+            const name = takeName(pathOf(selection, index), names)
             report()
-            yield { name: takeName(pathOf(selection, index), names), input: value }
+            yield { name, input: value }
           }
         } catch (error) {
           // A loop that does not wait throws this after the last photo that it can reach.
