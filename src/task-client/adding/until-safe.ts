@@ -1,5 +1,13 @@
 // The rule by which `add` and `job.added` resolve. A task is *safe* when its input or its result is
 // in two browsers, or no other browser takes it. A task that is done need not be safe.
+//
+// A task can start before its second copy exists. If it is done first, `add` waits for the copy of
+// its result instead. A task with `id`, `dedup`, `after` or `signal`, or in an ordered group, waits
+// for its copy unless it has `waitForCopy: false`. A task whose handler has used `alsoCommit`
+// always completes after the copy of its result, because it cannot run again.
+//
+// A single task without input files does not record the browser that added it. If another device
+// runs it, it completes once any second browser has the result.
 import { unlessAborted } from '../../client/abort.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { acrossSessions } from '../../client/retrying/across-sessions.ts'

@@ -12,6 +12,14 @@ import { decodeRecord, encodeRecord, type TaskRecord } from './task-record.ts'
  * - `start`, a Date or milliseconds since 1970, is the earliest time for a task. Intervals are
  *   counted from it, by default from now. If it is in the past, a cron schedule begins now, and a
  *   new interval schedule treats the times since then as missed.
+ *
+ * A schedule stores a *mark*, the latest time that it has served. At first that is its creation,
+ * except for an interval with a `start`. It continues after the mark, which never decreases until
+ * `unschedule`. While the dispatcher's clock is behind the mark, the schedule follows that clock
+ * and applies `missed` to its jumps, so times before the mark can run again. A run that is due
+ * exactly at the mark still happens, unless the clock jumps past it by two seconds or more.
+ *
+ * A stored schedule keeps an ambiguous zone or date, and a call may repeat it.
  */
 export type ScheduleTimes =
   | {
