@@ -1,4 +1,7 @@
 // Finds out whether a job's items have been completed on this device, or only on others.
+//
+// The evidence is the results that the queue still keeps. In a test ensemble, each keeper counts as
+// a device.
 import { idsOfJob } from '../task-client/jobs/job-ids.ts'
 import { readEach } from '../task-model/known-tasks.ts'
 import type { QueueContext } from '../task-model/queue-context.ts'

@@ -1,5 +1,9 @@
 // Measures for how long each `context.setup` has been failing at one worker. The worker loads a failed
 // setup again after each backoff. Its *edition* is the number of backoffs that have ended.
+//
+// In a job, `setup` rejects with the last error between the worker's tries, and loads nothing.
+// Outside a job, three runs load at each try during the first 30 s, and the others are requeued
+// with the last error.
 import type { Zxid } from '../base/zxid.ts'
 
 /** A setup that still fails after this many milliseconds is *lasting*. */
