@@ -60,6 +60,15 @@ function check(element: Element, keeper: Keeper, options: InspectorOptions): voi
  * The inspector uses a shadow root, so its styles and those of the page do not affect each other.
  * It reads only the data that it shows, and nothing while it is not visible.
  *
+ * A queue of up to 1,000 tasks is listed oldest first, and a larger one 25 tasks at a time, in no
+ * particular order. A job's tasks are listed by their items, and the counts leave out the task that
+ * stores the job itself. The arrow keys move between the views and through the tree, which shows
+ * 100 children of a node at a time.
+ *
+ * Only for jobs does it read all task ids and the jobs' tasks: every five seconds, and when the
+ * queue gets work or runs out of it. From the second read on, it pauses twenty times as long as one
+ * took, but between 1 and 15 s.
+ *
  * @param element - The element to which the inspector is appended. Its existing content remains.
  * @throws `KeeperError` with `BadArguments` for an invalid argument or an unknown option.
  */

@@ -18,6 +18,8 @@ const UNKNOWN: BatchStatus<never> = Object.freeze({ progress: null, results: und
  * Returns the progress and the results of a batch of tasks. `batch` is the result of
  * `queue.addAll`; while it is null, the hook stays pending. Once all tasks have ended, `error` is
  * the first failure, if any, until that task is retried.
+ *
+ * The hook keeps results that the queue's retention deletes.
  */
 export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
   const unknown: BatchStatus<Out> = UNKNOWN

@@ -23,6 +23,9 @@ const hasEnded = ({ state }: TaskReport): boolean => ['done', 'failed', 'cancell
  * `error` is a `TaskFailedError` or `TaskCancelledError` if the task has failed or was cancelled,
  * and has the code `NoNode` if the task does not exist. The hook follows the id for as long as it is
  * mounted, also when the task is added later or retried. It keeps a result that retention deletes.
+ *
+ * A change of the task itself shows immediately, and a new reason with another cause, such as a
+ * pause, within a second.
  */
 export function useTask<M extends TaskMap<M>>(
   queue: TaskQueue<M> | null,

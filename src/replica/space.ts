@@ -1,3 +1,11 @@
+// Decides which writes a replica admits when its disk is nearly full.
+//
+// A transaction that begins with a deletion and adds at most 512 bytes per node on average, such as
+// the split of a batch, needs the reserve, or up to 1.5 MB less while the tree is below about 1 MB.
+//
+// Some browsers free deleted data late. In Chromium, each lock that was taken occupies about 1.3 kB
+// until then, so several hundred locks can leave no space for tasks if only 2.5 MB are free.
+
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import { isWitness } from '../base/witness-id.ts'

@@ -3,6 +3,14 @@
 // session. So each public call begins with one of these functions, before it reads
 // `context.client`. They do nothing while the page knows its session, and nothing in a context that
 // is pinned to a session.
+//
+// Waiting calls start in their order, except that reads and the keeper's own calls may overtake the
+// writes of recipes and queues. A lock request with `timeout: 0` rejects with Timeout if the
+// connection turns out to be broken.
+//
+// These calls are never refused because the old session excluded other pages: reads and waits;
+// requests for locks, permits, terms and leases; `join`, `presence`, `offer` and `worker`; `map`
+// and tasks with files; and a job's `pause`, `resume`, `cancel` and `delete`.
 
 import type { ZnodeClient } from '../api.ts'
 import { scopeOf } from '../scope.ts'

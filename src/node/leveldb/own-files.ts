@@ -1,5 +1,13 @@
 // Tells our LevelDB files from those of other programs, without opening LevelDB. Opening it renames
 // `LOG`, and deletes every numbered file that it does not need, even if another program wrote it.
+//
+// A foreign file that appears while the store is open is not protected. Foreign files in `files`,
+// and an `admin.json`, are left alone with a warning.
+//
+// A store of 0.6 or older that has opened in a folder with a dated log, such as `20261231.log`, has
+// named its own log like a later day, so the application's logs must move to another folder. A file
+// in `files` that a crash of 0.6 or older has left incomplete counts as foreign, and can be deleted
+// by hand.
 import { constants, copyFile, link, readFile, rename, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ifCode, ifMissing, namesIn, peek, warnOfForeign } from '../folders/file-system.ts'

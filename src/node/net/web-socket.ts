@@ -1,4 +1,8 @@
 // Opens WebSockets as a browser does: with a User-Agent, and through the machine's proxy.
+//
+// If the proxy fails, refuses, or opens no tunnel within 4 s, the process connects directly, and
+// keeps doing so until that fails too. If the handshake fails inside the tunnel, the next attempt
+// is direct.
 import { EventEmitter } from 'node:events'
 import type { ClientRequest } from 'node:http'
 import { connect, isIP, type Socket } from 'node:net'

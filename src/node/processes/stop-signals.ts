@@ -1,5 +1,11 @@
 // Detects that this process is being stopped. A service manager also signals the programs that
 // handlers have started, so their tasks fail at about the same time, without being at fault.
+//
+// So an ordinary error waits up to half a second for SIGTERM or SIGINT, while the next task uses
+// its slot. `worker.close()` and `keeper.close()` store such a failure. If the signal comes, the
+// task is requeued, and that worker leaves it to others for about ten seconds. If tasks fail
+// repeatedly, only one failure in five seconds is delayed for longer than its run took. This
+// applies to the command, and to any program that handles the signal.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { swallow } from '../../base/debug.ts'
 

@@ -127,6 +127,8 @@ export interface SignalOptions extends SignalLimits {
    * A direct `postgres://` URL of the database in `keep`, for the one connection that listens for
    * the other processes. Several processes need it if `keep` leads to a pooler in transaction mode.
    *
+   * Without it, a process listens on a pooled connection, whose other users get its notifications.
+   *
    * @defaultValue the URL in `keep`
    */
   readonly keepDirect?: string

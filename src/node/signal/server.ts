@@ -135,6 +135,15 @@ function attach(server: Server, options: SignalOptions, listen: Address | null):
  *
  * `GET /health` returns its state as JSON, and `GET /metrics` in the Prometheus format. Both are
  * also served under the option `path`.
+ *
+ * A process that cannot reach PostgreSQL, and has seen another process, closes its sockets and
+ * answers 503, so that its pages move. If its store is only full or read-only, it continues to
+ * signal and relay. It serves no logs from a read-only database, because it needs a commit to
+ * verify that the synchronous standby has what it read.
+ *
+ * If LevelDB's write-ahead log is damaged, the server prints `StorageFailed` with the file and
+ * offset, and keeps a copy of the file. Losing an ensemble's last write has the effect of a
+ * restored backup. Other damage is found when a page reads the block.
  */
 export class SignalServer {
   readonly #http: Server

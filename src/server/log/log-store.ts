@@ -1,3 +1,10 @@
+// The logs that a signaling server stores.
+//
+// Only open logs are in memory. Opening one takes a read of the store, and one in use takes an
+// extra write per day. With several processes, each recounts the usage hourly while logs are in
+// use. Without pages or health requests, a process only looks for expired data once a day, which
+// reads an estimated 40 MB a month for 2,000 logs.
+
 import { fromUtf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { LIMITS } from '../../base/limits.ts'

@@ -1,5 +1,9 @@
 // The readers of single settings. Each accepts the forms that have only one meaning, and throws
 // BadArguments for the others.
+//
+// An origin may have capitals, a path or `:443`, but needs a scheme and has no wildcard in its
+// host. `1.000` and `1,000` are ambiguous numbers. A token must not be empty. Undecodable bytes are
+// refused in any value, and so is a ` # comment` that Docker or systemd has left in it.
 import { type Given, refuseSetting, unquoted, type Warn } from './sources.ts'
 
 /** Returns the value of a setting that was given, or undefined to leave it at its default. */
