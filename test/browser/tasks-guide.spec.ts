@@ -23,6 +23,7 @@ testExamples(
     ['saved hello'],
     ['a.o, b.o, a.o+b.o', '3 of 3 done', 'test waits: no worker has a handler for test'],
     ['send failed: no such address', '3 done, 1 failed, 0 waiting'],
+    ['2,3,4'],
   ],
   {
     again: { 3: ['send failed: no such address', 'send failed: no such address', '6 done, 2 failed, 0 waiting'] },
