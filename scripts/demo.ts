@@ -9,6 +9,7 @@ import { parseArgs } from 'node:util'
 import { getCertificate } from '@vitejs/plugin-basic-ssl'
 import { build, type Plugin, type PreviewServer, preview } from 'vite'
 import { DEMO_SIGNAL, demoBackend } from './demo-backend.ts'
+import { notFoundPage } from './not-found-page.ts'
 
 const USAGE = `npm start [-- OPTION…]            serves the demo to browsers on this computer
   --https                         to phones and other computers, too, with a certificate made here
@@ -95,7 +96,7 @@ async function serve({ https, host, port, open, headless }: ReturnType<typeof op
   const pem = https ? await getCertificate(join(top, 'node_modules/.cache/tabkeeper'), 'tabkeeper-demo') : null
   return preview({
     root: top,
-    plugins: [waitingPage, demoBackend],
+    plugins: [waitingPage, demoBackend, notFoundPage],
     preview: {
       host: host ?? (https ? '0.0.0.0' : '127.0.0.1'),
       open,

@@ -55,6 +55,22 @@ export function assignTopics({ children = [] }: DeclarationReflection): void {
     assign(member, ({ members = '' }) => members.split(' ').includes(member.name))
 }
 
+interface SidebarItem {
+  readonly text: string
+  readonly link?: string
+  readonly items?: SidebarItem[]
+}
+
+/** Puts a page of `Keeper` first among the sidebar's entries of its topic. */
+function addToSidebar(api: string, topic: string, page: string): void {
+  const file = join(api, 'typedoc-sidebar.json')
+  const modules: SidebarItem[] = JSON.parse(readFileSync(file, 'utf8'))
+  const entries = modules.find(({ text }) => text === 'tabkeeper')?.items?.find(({ text }) => text === topic)?.items
+  if (entries === undefined) throw new Error(`The sidebar of the API reference lacks the topic "${topic}".`)
+  entries.unshift({ text: 'Keeper’s methods', link: `/api/tabkeeper/classes/${page}` })
+  writeFileSync(file, JSON.stringify(modules))
+}
+
 /** Moves each topic of the generated page of `Keeper` to a page of its own, and updates all links. */
 export function splitKeeperPage(api: string): void {
   const folder = join(api, 'tabkeeper/classes')
@@ -65,6 +81,7 @@ export function splitKeeperPage(api: string): void {
     if (!(topic in TOPICS)) return section
     const page = `Keeper-${topic.toLowerCase().replaceAll(' ', '-')}.md`
     writeFileSync(join(folder, page), section.replace('## ', '## Keeper: ').replace(/^#(?=#)/gm, ''))
+    addToSidebar(api, topic, page)
     const links = [...new Set(section.match(/(?<=^### ).*/gm))].map((name) => {
       const anchor = name.toLowerCase().replace(/\W/g, '')
       pageOfAnchor.set(anchor, page)

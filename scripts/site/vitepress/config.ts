@@ -70,13 +70,20 @@ export default defineConfig({
     // main.ts writes this file next to its copy of the configuration.
     sidebar: JSON.parse(readFileSync(new URL('sidebar.json', import.meta.url), 'utf8')),
     outline: [2, 3],
+    notFound: {
+      quote: 'The manual has no page at that address. The search may find its subject.',
+      linkText: 'Go to the overview',
+      linkLabel: 'Go to the overview',
+    },
     search: {
       provider: 'local',
       options: {
         detailedView: true,
-        // The guides and the reference rank above the generated API pages and the internals.
         miniSearch: {
+          // A singular finds its plural as an exact match, so that "lock" finds "Locks" first.
+          options: { processTerm: (term: string) => term.toLowerCase().replace(/(?<=..[^s])s$/, '') },
           searchOptions: {
+            // The guides and the reference rank above the generated API pages and the internals.
             boostDocument: (id: string) => (id.includes('/guides/') || id.includes('/reference/') ? 3 : 1),
           },
         },

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { expect, type Page } from '@playwright/test'
 import axe from 'axe-core'
 import { preview } from 'vite'
+import { notFoundPage } from '../../../scripts/not-found-page.ts'
 import { launchChromium } from '../../browser/chromium.ts'
 
 const BASE = '/some/path/'
@@ -11,6 +12,7 @@ const BASE = '/some/path/'
 const SEARCHES = {
   'getting started': /tutorial\.html#getting/,
   install: /tutorial\.html#install/,
+  lock: /recipes\.html#locks/,
   mutex: /recipes\.html#locks/,
   logout: /security\.html#sign-out/,
 }
@@ -67,6 +69,26 @@ async function visit(page: Page, address: string): Promise<void> {
   await expect(page.locator('#picture')).toBeVisible()
 }
 
+/** Checks that a visitor sees where a link has led: to a heading, an API page, or no page at all. */
+async function followLinks(page: Page, address: string): Promise<void> {
+  for (const width of [390, 1280, 1500, 1600]) {
+    await page.setViewportSize({ width, height: 800 })
+    await page.goto('about:blank')
+    await page.goto(`${address}manual/docs/reference/recipes.html#what-a-lock-protects`, { waitUntil: 'networkidle' })
+    const isUncovered = (heading: Element): boolean => {
+      const { left, top } = heading.getBoundingClientRect()
+      return heading.contains(document.elementFromPoint(left + 2, top + 2))
+    }
+    await expect.poll(() => page.locator('#what-a-lock-protects').evaluate(isUncovered), `${width} px`).toBe(true)
+  }
+  await page.goto(`${address}manual/api/tabkeeper/classes/Keeper-opening-and-closing.html`)
+  await expect(page.locator('.VPSidebarItem.is-active')).toBeVisible()
+
+  await page.goto(`${address}manual/docs/no/such-page.html`)
+  await page.getByRole('link', { name: 'Go to the overview' }).click()
+  await expect(page.getByRole('heading', { level: 1 })).toContainText('Tabkeeper')
+}
+
 /**
  * Returns the code blocks that are cut off in a window of 1280 pixels. Loading hundreds of pages
  * would take minutes, so one page of the manual takes the content of each in turn.
@@ -102,6 +124,7 @@ export async function checkSite(folder: string, profile: string): Promise<void> 
     configFile: false,
     appType: 'mpa',
     base: BASE,
+    plugins: [notFoundPage],
     build: { outDir: folder },
     preview: { host: '127.0.0.1', port: 0 },
   })
@@ -111,6 +134,7 @@ export async function checkSite(folder: string, profile: string): Promise<void> 
     // The demo would otherwise connect to the signaling server that the build names.
     await browser.routeWebSocket(/./, (socket) => socket.close())
     await visit(await browser.newPage(), address)
+    await followLinks(await browser.newPage(), address)
     expect(await cutOffBlocks(await browser.newPage(), address, pages)).toEqual([])
   } finally {
     await browser.close()
