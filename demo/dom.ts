@@ -33,11 +33,13 @@ export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text
 }
 
+export type Action = (click: MouseEvent) => unknown
+
 /** Calls `act` when a button is pressed, and `failed` with the error if that fails. */
-export function onPress(button: HTMLButtonElement, act: () => Promise<void> | void, failed: (error: unknown) => void) {
-  button.addEventListener('click', () => {
+export function onPress(button: HTMLButtonElement, act: Action, failed: (error: unknown) => void): void {
+  button.addEventListener('click', (click) => {
     try {
-      Promise.resolve(act()).catch(failed)
+      Promise.resolve(act(click)).catch(failed)
     } catch (error) {
       failed(error)
     }

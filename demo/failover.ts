@@ -33,6 +33,8 @@ export class Failover {
   /** The surviving voters that have reported how they entered the election, by their replicas. */
   readonly #ballots = new Map<number, Candidate>()
   #kill: Kill | null = null
+  /** The epoch that began after the last kill; null until one has. */
+  #epoch: number | null = null
 
   constructor(list: HTMLElement, candidates: HTMLElement, roster: Roster) {
     this.#items = [...list.querySelectorAll('li')]
@@ -48,6 +50,7 @@ export class Failover {
     if (last?.role !== 'leading') return
     const survivors = members.map((member) => member.replica).filter((other) => other !== replica)
     this.#kill = { last, survivors, next: null }
+    this.#epoch = null
     for (const step of STEPS) this.#show(step, 'waiting')
     this.#show('election', 'running')
     this.#candidates.replaceChildren()
@@ -55,6 +58,16 @@ export class Failover {
   }
 
   draw(): void {
+    this.#followKill()
+    const epoch = this.#epoch
+    if (epoch === null) return
+    // The leader also changes without a kill, as when its tab closes.
+    const latest = this.#roster.latest?.epoch ?? epoch
+    const since = latest > epoch ? `A later election has led to epoch ${latest}.` : `Entries now count from ${epoch}:1.`
+    this.#show('epoch', 'done', `Epoch ${epoch} began. ${since}`)
+  }
+
+  #followKill(): void {
     if (this.#kill === null) return
     const { last, survivors } = this.#kill
     const synced = this.#roster.members
@@ -69,7 +82,7 @@ export class Failover {
         this.#ballots.set(replica, { ...ballot, replica })
     if (this.#kill.next === null || this.#ballots.size > known) this.#showElection(next, last)
     if (this.#kill.next === null) {
-      this.#show('epoch', 'done', `Epoch ${next.epoch} began. Entries now count from ${next.epoch}:1.`)
+      this.#epoch = next.epoch
       this.#show('catch-up', 'running', `${killed} is away, and misses the new entries.`)
       this.#kill = { ...this.#kill, next }
     }

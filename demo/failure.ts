@@ -1,5 +1,6 @@
 import type { KeeperError } from '../src/index.ts'
 import { byId } from './dom.ts'
+import { invited } from './open-keeper.ts'
 
 const WHAT: Readonly<Partial<Record<KeeperError['code'], string>>> = {
   Unsupported: 'This browser, or this page, lacks something that an ensemble needs.',
@@ -14,6 +15,8 @@ export function showFailure(error: KeeperError): void {
   if (error.code === 'UpdateNeeded') return showUpdate(error)
   byId('failure-what', HTMLElement).textContent = WHAT[error.code] ?? 'The ensemble could not start.'
   byId('failure-why', HTMLElement).textContent = error.message
+  byId('failure-browser', HTMLElement).hidden = error.code !== 'Unsupported'
+  byId('failure-invitation', HTMLElement).hidden = !invited
   byId('page', HTMLElement).hidden = true
   byId('failure', HTMLElement).hidden = false
 }

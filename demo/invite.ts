@@ -5,11 +5,14 @@ import { QUEUE } from './tiles.ts'
 
 /** Milliseconds for which a guest's link works. */
 const GUEST_LINK_LASTS = 60 * 60 * 1000
+/** Milliseconds within which the signaling server must answer. */
+const ANSWER_WITHIN = 10_000
 const LOOPBACK = /^(localhost|127\.|\[::1\])/
 
 const TERMS = {
   member: 'The device joins as a member: it paints, and has a copy of all data.',
-  guest: 'A guest only paints. It sees the picture, but no other data. The link works for an hour.',
+  guest:
+    'A guest only paints. It receives the photo that is being painted, but no other data. The link works for an hour.',
 }
 
 /** The dialog with the link by which another browser or device joins. */
@@ -36,8 +39,15 @@ export class InvitePanel {
     })
   }
 
-  /** Shows the link for a member or for a guest. Rejects as `keeper.invitation` does. */
+  /**
+   * Shows the link for a member or for a guest. Rejects as `keeper.invitation` does, and if the
+   * signaling server does not answer.
+   */
   async open({ keeper }: MemberSession, role: 'member' | 'guest'): Promise<void> {
+    if (signalServer !== null && !(await answers(signalServer)))
+      throw new Error(
+        `The signaling server ${new URL(signalServer).host} is down or refuses this page, so a link would not work.`,
+      )
     const page = pageForOthers()
     const reachable = signalServer !== null
     if (role === 'guest') page.searchParams.set('guest', '')
@@ -64,6 +74,20 @@ export class InvitePanel {
   close(): void {
     this.#dialog.close()
   }
+}
+
+/** Pings a signaling server, because a keeper does not report whether it is connected to one. */
+function answers(server: string): Promise<boolean> {
+  const address = new URL(server)
+  // A server on Cloudflare demands the hash of an ensemble's name. Any will do for a ping.
+  address.searchParams.set('route', '0'.repeat(32))
+  const socket = new WebSocket(address)
+  return new Promise<boolean>((resolve) => {
+    socket.onopen = () => socket.send(JSON.stringify({ type: 'ping' }))
+    socket.onmessage = () => resolve(true)
+    socket.onclose = () => resolve(false)
+    setTimeout(resolve, ANSWER_WITHIN, false)
+  }).finally(() => socket.close())
 }
 
 /** The URL of this page, with the address by which other devices reach this computer. */

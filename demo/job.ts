@@ -27,6 +27,7 @@ export class JobPanel implements RunListener {
   readonly #listener: JobListener
   readonly #bar = byId('job-progress', HTMLProgressElement)
   readonly #text = byId('job-text', HTMLElement)
+  readonly #stalled = byId('job-stalled', HTMLElement)
   readonly #done = new Map<number, { readonly name: number; readonly by: DoneBy }>()
   /**
    * The member that is computing each tile, and its run. A member may begin before this page has
@@ -51,6 +52,11 @@ export class JobPanel implements RunListener {
 
   get complete(): boolean {
     return this.#done.size === TILES
+  }
+
+  /** True if tiles are missing, and have not stopped arriving. */
+  get isPainting(): boolean {
+    return this.#run !== null && !this.complete && this.#stalled.textContent === ''
   }
 
   /** The device or guest that has painted each finished tile. */
@@ -93,6 +99,7 @@ export class JobPanel implements RunListener {
     this.#run = run
     this.#began = live ? performance.now() : null
     this.#done.clear()
+    setText(this.#stalled, '')
     this.#canvas.clear()
     for (const [tile, at] of [...this.#computing]) {
       if (at.run === run.id) this.#canvas.began(tile, hexOf(at.name))
@@ -107,6 +114,7 @@ export class JobPanel implements RunListener {
     this.#done.set(index, { name, by })
     this.#computing.delete(index)
     this.#latest = performance.now()
+    setText(this.#stalled, '')
     const tint = hexOf(name)
     if (run.photo) void this.#canvas.painted(index, new Uint8Array(bytes), tint)
     else this.#canvas.done(index, bytes, tint)
@@ -115,6 +123,11 @@ export class JobPanel implements RunListener {
     if (!this.complete) return
     const counts = [...this.tiles].sort(([a], [b]) => a - b).map(([name, count]) => [letter(name), count] as const)
     this.#listener.ended({ run, seconds: this.#seconds(), counts })
+  }
+
+  stalled(run: Run, reason: string): void {
+    if (run.id !== this.#run?.id || this.complete) return
+    setText(this.#stalled, `No tiles arrive. The job reports “${reason}”. “Look inside”, below, has the details.`)
   }
 
   heard(message: Gossip): void {
@@ -142,7 +155,7 @@ export class JobPanel implements RunListener {
 
   #write(): void {
     if (this.#bar.value !== this.#done.size) this.#bar.value = this.#done.size
-    const seconds = this.#seconds()
+    const seconds = this.complete || this.isPainting ? this.#seconds() : null
     const count = this.complete ? `All ${TILES} tiles` : `${this.#done.size} of ${TILES} tiles`
     const words = seconds === null ? count : `${count} in ${seconds.toFixed(1)} s`
     setText(this.#text, this.#run === null ? 'Starting…' : words)

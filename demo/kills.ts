@@ -1,7 +1,7 @@
 import { KeeperError, textOf } from '../src/index.ts'
 import type { MemberSession } from './own-member.ts'
 
-/** The node that names the replica to kill, so that members in other browsers hear of it. */
+/** The node that names the replica to kill, so that the pages of all browsers hear of it. */
 const KILL = '/demo/kill'
 
 /**

@@ -33,8 +33,8 @@ interface Row {
   /** The member's last report. A member that is gone keeps it, so visitors see it fall behind. */
   status: Status | null
   isGone: boolean
-  /** What the member has fetched after its return, and until when the row says so. */
-  caughtUp: { readonly words: string; readonly until: number } | null
+  /** Until when the row says that the member is back, by `performance.now()`. */
+  caughtUpUntil: number
 }
 
 /** This page's own place in the ensemble. */
@@ -72,7 +72,7 @@ export class MembersPanel {
     const newest = newestOf([...members.values()].flatMap(({ status }) => status ?? []))
     const company: Company = {
       members: members.size,
-      browsers: new Set([...members.values()].map(({ browser }) => browser)).size,
+      browsers: this.#roster.browsers,
       letterOf: (replica) => this.#roster.letterOf(replica),
     }
     const killed = this.#roster.dropped.flatMap((replica) => this.#roster.nameOf(replica) ?? [])
@@ -89,12 +89,13 @@ export class MembersPanel {
       const member = members.get(name)
       const count = tiles.get(name) ?? 0
       this.#follow(row, member)
-      const { status, isGone, caughtUp } = row
+      const { status, isGone } = row
+      const isBack = !isGone && performance.now() < row.caughtUpUntil
       // A member that has crashed stays listed until its session expires.
       const isSilent = status?.role === 'leading' && status.epoch < (this.#roster.latest?.epoch ?? 0)
-      const reason = status === null ? '' : (caughtUp?.words ?? reasonForRole(status, company))
+      const reason = status === null ? '' : isBack ? 'Is back, and has caught up' : reasonForRole(status, company)
       row.item.classList.toggle('gone', isGone)
-      row.item.classList.toggle('caught-up', caughtUp !== null)
+      row.item.classList.toggle('caught-up', isBack)
       setText(row.role, isGone ? 'Gone' : isSilent ? 'Silent' : status === null ? 'Member' : ROLES[status.role])
       setText(row.reason, status !== null && (isGone || isSilent) ? `Last report: ${status.stored}` : reason)
       setText(row.where, member === undefined ? '' : placeOf(member, own))
@@ -112,11 +113,7 @@ export class MembersPanel {
   /** Takes the member's report. A member counts as gone until it has reported again. */
   #follow(row: Row, member: MemberHere | undefined): void {
     const status = member?.status ?? null
-    if (row.isGone && row.status !== null && status !== null) {
-      const words = `Is back, and has caught up to ${status.stored}`
-      row.caughtUp = { words, until: performance.now() + CAUGHT_UP_FOR }
-    }
-    if (member === undefined || performance.now() > (row.caughtUp?.until ?? 0)) row.caughtUp = null
+    if (row.isGone && row.status !== null && status !== null) row.caughtUpUntil = performance.now() + CAUGHT_UP_FOR
     row.isGone = member === undefined || (row.isGone && status === null)
     row.status = status ?? row.status
   }
@@ -140,7 +137,19 @@ export class MembersPanel {
     const position = h('span', { class: 'position' }, ...fields)
     const notes = h('div', { class: 'notes' }, reason, position)
     const item = h('li', { style: `--tint: ${colourOf(name)}` }, chip, title, count, kill, strip.element, notes)
-    const row: Row = { item, role, where, log, count, kill, reason, strip, status: null, isGone: false, caughtUp: null }
+    const row: Row = {
+      item,
+      role,
+      where,
+      log,
+      count,
+      kill,
+      reason,
+      strip,
+      status: null,
+      isGone: false,
+      caughtUpUntil: 0,
+    }
     this.#rows.set(name, row)
     return row
   }

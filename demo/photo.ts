@@ -13,7 +13,12 @@ export async function readPhoto(file: Blob): Promise<Blob> {
   canvas.width = IMAGE
   canvas.height = IMAGE
   const [left, top] = [(bitmap.width - side) / 2, (bitmap.height - side) / 2]
-  canvas.getContext('2d')?.drawImage(bitmap, left, top, side, side, 0, 0, IMAGE, IMAGE)
+  const context = canvas.getContext('2d')
+  if (context === null) throw new Error('This browser draws no pictures.')
+  // A JPEG has no transparency, and would be black where the picture is transparent.
+  context.fillStyle = 'white'
+  context.fillRect(0, 0, IMAGE, IMAGE)
+  context.drawImage(bitmap, left, top, side, side, 0, 0, IMAGE, IMAGE)
   bitmap.close()
   const jpeg = await new Promise<Blob | null>((resolve) => canvas.toBlob(resolve, 'image/jpeg', 0.95))
   if (jpeg === null) throw new Error('This browser could not make the picture smaller.')

@@ -33,6 +33,16 @@ export function reasonForRole(status: Status, company: Company): string {
   }
 }
 
+/**
+ * True if three voters report that they vote, and that the change of voters is complete. Until then
+ * the former sole voter is needed for every quorum, so the others could not elect its successor.
+ */
+export function hasThreeVoters(reports: readonly Status[]): boolean {
+  const isSettled = ({ replica, voters, joint }: Status): boolean =>
+    !joint && voters.length >= 3 && voters.includes(replica)
+  return reports.filter(isSettled).length >= 3
+}
+
 export type Candidate = Ballot & Pick<Status, 'replica'>
 
 /**

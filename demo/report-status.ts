@@ -31,6 +31,7 @@ async function inspect({ keeper, name, replica }: MemberSession, home: Home): Pr
       committed: inDecimal(lastElection.committed),
     },
     voters: now.voters,
+    joint: now.joint,
     links: now.links.filter(({ state }) => state === 'open').map(({ peer }) => peer),
   }
 }

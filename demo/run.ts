@@ -1,4 +1,6 @@
 import { type Job, type JobResult, jsonOf, type Keeper, KeeperError, type Labels, TaskError } from '../src/index.ts'
+import { saying, wait } from './dom.ts'
+import { TILES } from './mandelbrot.ts'
 import type { MemberSession } from './own-member.ts'
 import { type Jobs, type Picture, QUEUE, type Tile } from './tiles.ts'
 import { follow, start } from './work.ts'
@@ -7,6 +9,10 @@ import { follow, start } from './work.ts'
 const RUN = '/demo/run'
 /** The lock that keeps two pages from deleting each other's new job. */
 const STARTING = 'starting'
+/** Milliseconds without a tile after which the page asks the job for the reason. */
+const STALLED_AFTER = 3000
+/** Milliseconds for which the page waits for a photo that only other browsers have. */
+const PHOTO_WITHIN = 10_000
 
 /** One painting of a picture: a job with an item for each tile. */
 export interface Run {
@@ -19,24 +25,54 @@ export interface Run {
   readonly limited: boolean
 }
 
+interface RunWithJob {
+  readonly run: Run
+  readonly job: Job<Tile>
+}
+
 export interface RunListener {
   /** `live` is false if the run began before this page joined, so that its time is unknown. */
   began(run: Run, live: boolean): void
   done(run: Run, result: JobResult<Tile>): void
+  /** Called repeatedly while no tile arrives, with the reason that the job reports. */
+  stalled(run: Run, reason: string): void
 }
 
 /** Starts a run in place of the current one, and returns its id. */
-export function startRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>, requires: Labels): Promise<string> {
-  return keeper.locks.request(STARTING, () => replaceRun(keeper, what, requires))
+export function startRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>): Promise<string> {
+  return keeper.locks.request(STARTING, () => replaceRun(keeper, what, {}))
 }
 
-/** Starts a run, unless there is an unfinished one that any tab can help with. Returns its id. */
-export function ensureRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>): Promise<string> {
+/**
+ * Paints the current picture again, on the tabs with the labels `requires`, so that a visitor's photo
+ * is not lost. Returns the new run's id.
+ */
+export function repeatRun({ keeper }: MemberSession, samples: number, requires: Labels): Promise<string> {
+  return keeper.locks.request(STARTING, async () => {
+    const photo = await photoOf(await currentRun(keeper))
+    return replaceRun(keeper, { samples, photo }, requires)
+  })
+}
+
+/**
+ * Returns the id of the current run if any tab may paint it, and it is unfinished or has a visitor's
+ * photo. Otherwise starts the same picture again on all tabs, and returns that run's id.
+ */
+export function ensureRun({ keeper }: MemberSession, samples: number): Promise<string> {
   return keeper.locks.request(STARTING, async () => {
     const current = await currentRun(keeper)
-    const isRunning = current !== null && !current.run.limited && (await current.job.progress()).open > 0
-    return isRunning ? current.run.id : replaceRun(keeper, what, {})
+    if (current !== null && !current.run.limited) {
+      if (current.run.photo || (await current.job.progress()).open > 0) return current.run.id
+    }
+    return replaceRun(keeper, { samples, photo: await photoOf(current) }, {})
   })
+}
+
+/** Returns a run's photo, if it has one. It is a copy, because the file is deleted with its job. */
+async function photoOf(current: RunWithJob | null): Promise<Blob | null> {
+  if (!current?.run.photo) return null
+  const { photo } = await current.job.shared<Picture>({ timeout: PHOTO_WITHIN })
+  return photo && new Blob([await photo.arrayBuffer()], { type: photo.type })
 }
 
 /**
@@ -55,7 +91,7 @@ async function replaceRun(keeper: Keeper, what: Omit<Picture, 'run'>, requires: 
 }
 
 /** Returns the run that is shown now with its job, or null if there is none. */
-async function currentRun(keeper: Keeper): Promise<{ readonly run: Run; readonly job: Job<Tile> } | null> {
+async function currentRun(keeper: Keeper): Promise<RunWithJob | null> {
   try {
     const { data } = await keeper.getData(RUN)
     const run: Run = Object(jsonOf(data))
@@ -80,6 +116,27 @@ export async function followCurrentRun({ keeper, signal }: MemberSession, done: 
   }
 }
 
+/** Reports each tile of a run, and why none arrives, until all are there or `signal` aborts. */
+async function followRun({ run, job }: RunWithJob, listener: RunListener, signal: AbortSignal): Promise<void> {
+  let tiles = 0
+  const show = (result: JobResult<Tile>): void => {
+    tiles++
+    listener.done(run, result)
+  }
+  follow(job, show, signal).catch((error) => {
+    // The run was cancelled or replaced, or the session has ended.
+    if (!(signal.aborted || error instanceof TaskError || error instanceof KeeperError)) throw error
+  })
+  while (tiles < TILES && !signal.aborted) {
+    const before = tiles
+    const isStalled = (): boolean => tiles === before && !signal.aborted
+    await wait(STALLED_AFTER)
+    if (!isStalled()) continue
+    const reason = await job.report().then((report) => report.reason, saying)
+    if (isStalled()) listener.stalled(run, reason)
+  }
+}
+
 /** Reports the current run and each of its tiles while the session lasts. */
 export async function followRuns({ keeper, signal }: MemberSession, listener: RunListener): Promise<void> {
   let shown = ''
@@ -89,16 +146,11 @@ export async function followRuns({ keeper, signal }: MemberSession, listener: Ru
     for (let live = false; ; live = true) {
       const current = await currentRun(keeper)
       if (current !== null && current.run.id !== shown) {
-        const { run, job } = current
         stop.abort()
         stop = new AbortController()
-        shown = run.id
-        listener.began(run, live)
-        const until = AbortSignal.any([signal, stop.signal])
-        follow(job, (result) => listener.done(run, result), until).catch((error) => {
-          // A new run has cancelled this one, or the session has ended.
-          if (!(until.aborted || error instanceof TaskError || error instanceof KeeperError)) throw error
-        })
+        shown = current.run.id
+        listener.began(current.run, live)
+        void followRun(current, listener, AbortSignal.any([signal, stop.signal]))
       }
       if ((await changes.next()).done) return
     }

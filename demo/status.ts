@@ -20,5 +20,7 @@ export interface Status {
   /** The state with which it entered its last election; missing if it has been in none. */
   readonly ballot?: Ballot | undefined
   readonly voters: readonly number[]
+  /** True while the voters are being changed, so that a quorum of the old ones is needed too. */
+  readonly joint: boolean
   readonly links: readonly number[]
 }

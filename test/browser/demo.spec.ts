@@ -121,6 +121,62 @@ test('the page is accessible on wide and narrow screens, light and dark, and sho
   await checkAppearance(page, info)
 })
 
+test('a kill that had to wait for three voters is explained by their logs, and a double click kills once @slow', async ({
+  openPage,
+}) => {
+  const page = await openDemo(openPage, '/?samples=1')
+  await expect.poll(() => stateOf(page)).toMatchObject({ leader: 'A', voters: 3, complete: true })
+  await page.getByText('Options').click()
+  const button = page.locator('#kill-leader')
+  const steps = page.locator('#failover [data-state=done] span')
+  await button.click()
+  await expect(page.locator('#members li', { hasText: 'Observer' })).toContainText('two voters are no safer than one')
+  // With a picture under way, the kill follows the third vote immediately.
+  await page.locator('#samples').selectOption('3')
+  await button.click()
+  await expect(button).toHaveText('Waiting for three voters…')
+  await page.locator('#run').click()
+  await expect(steps).toHaveText([
+    /^[A-Z] was elected in place of [BC]\. Its log (was newer|and [A-Z]’s both ended)/,
+    /^Epoch 3 began\. Entries now count from 3:1\.$/,
+    /caught up to 3:\d+\.$/,
+  ])
+  await expect(page.locator('#candidates .entries')).toHaveCount(2)
+
+  await page.locator('#run').click()
+  await expect(page.locator('#job-text')).toHaveText(/^\d+ of 64/)
+  await button.dblclick({ delay: 100 })
+  await expect(steps).toHaveText([/elected/, /^Epoch 4 began/, /caught up/])
+  // A second kill would keep the button disabled until it has begun epoch 5.
+  await expect(button).toBeEnabled()
+  await complete(page)
+  expect(await logsAgree(page)).toBe(4)
+})
+
+test('a picture that is paused or cancelled in the inspector says why, and shows no clock @slow', async ({
+  openPage,
+}, info) => {
+  const page = await openDemo(openPage, '/?samples=1&frames=0')
+  await complete(page)
+  await page.locator('.inside > summary').click()
+  await page.getByRole('button', { name: 'Pause' }).click()
+  await expect(page.getByRole('button', { name: 'Resume' })).toBeVisible()
+  await page.locator('#run').click()
+  await expect(page.locator('#job-stalled')).toContainText('the queue is paused')
+  await expect(page.locator('#job-text')).toHaveText('0 of 64 tiles')
+  await page.reload()
+  await expect(page.locator('#job-stalled')).toContainText('the queue is paused')
+  await checkAppearance(page, info)
+
+  await page.locator('.inside > summary').click()
+  await page.getByRole('button', { name: /^Cancel job/ }).click()
+  await expect(page.locator('#job-stalled')).toContainText('cancelled by hand')
+  await page.getByRole('button', { name: 'Resume' }).click()
+  await page.locator('#run').click()
+  await complete(page)
+  await expect(page.locator('#job-stalled')).toBeHidden()
+})
+
 test('the first tile is painted before the hidden tabs have loaded', async ({ context, openPage }) => {
   await context.route(/\?member/, () => undefined)
   const page = await openDemo(openPage, '/?samples=1')
@@ -187,7 +243,7 @@ test("a visitor's own picture is painted by the tabs @slow", async ({ openPage }
   await expect(page.locator('#tinted')).not.toBeChecked()
 
   await page.locator('#photo').setInputFiles({ name: 'a.txt', mimeType: 'text/plain', buffer: Buffer.from('text') })
-  await expect(page.locator('#now')).toContainText('no picture that your browser can read')
+  await expect(page.locator('.job').getByRole('alert')).toContainText('no picture that your browser can read')
 })
 
 test('on a phone the first screen has the picture and the tabs, and nothing is wider than the screen', async ({
@@ -205,6 +261,9 @@ test('on a phone the first screen has the picture and the tabs, and nothing is w
     'header [href*=convert-photos]',
     'header [href*=outbox]',
     '#picture',
+    '[for=photo]',
+    '#run',
+    '#save',
     '#kill-leader',
     '#ring',
     '#members li:nth-child(3)',

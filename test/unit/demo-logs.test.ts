@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { layOutLog, newestOf } from '../../demo/log-layout.ts'
-import { type Candidate, reasonForRole, reasonForWin } from '../../demo/reasons.ts'
+import { type Candidate, hasThreeVoters, reasonForRole, reasonForWin } from '../../demo/reasons.ts'
 import { Reports } from '../../demo/reports.ts'
 import type { Status } from '../../demo/status.ts'
 
@@ -18,6 +18,7 @@ const report = (replica: number, stored: string, changes: Partial<Status> = {}):
   stored,
   committed: stored,
   voters: [1, 2, 3],
+  joint: false,
   links: [],
   ...changes,
 })
@@ -102,6 +103,15 @@ test('an election is explained by what decided it, and only if the ballots suppo
   expect(explain(2, ballot(2, '1:8', 2), ballot(3, '1:9'))).toBe('It had reached epoch 2, and C only epoch 1.')
   expect(explain(3, ballot(2, '1:100'), ballot(3, '1:99'))).toBe('')
   expect(explain(2, ballot(2, '1:100'))).toBe('')
+})
+
+test('three voters count only once each of them has reported the end of the change', () => {
+  const others = [report(1, '1:9'), report(2, '1:9')]
+  expect(hasThreeVoters([...others, report(3, '1:9')])).toBe(true)
+  expect(hasThreeVoters(others)).toBe(false)
+  expect(hasThreeVoters([...others, report(3, '1:8', { joint: true })])).toBe(false)
+  expect(hasThreeVoters([...others, report(3, '1:7', { voters: [3] })])).toBe(false)
+  expect(hasThreeVoters([...others, report(4, '1:9', { role: 'observing' })])).toBe(false)
 })
 
 test.each([
