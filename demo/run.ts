@@ -44,8 +44,8 @@ export function startRun({ keeper }: MemberSession, what: Omit<Picture, 'run'>):
 }
 
 /**
- * Paints the current picture again, on the tabs with the labels `requires`, so that a visitor's photo
- * is not lost. Returns the new run's id.
+ * Paints the current picture again, on the tabs with the labels `requires`, so that a visitor's
+ * photo is not lost. Returns the new run's id.
  */
 export function repeatRun({ keeper }: MemberSession, samples: number, requires: Labels): Promise<string> {
   return keeper.locks.request(STARTING, async () => {
@@ -55,8 +55,8 @@ export function repeatRun({ keeper }: MemberSession, samples: number, requires: 
 }
 
 /**
- * Returns the id of the current run if any tab may paint it, and it is unfinished or has a visitor's
- * photo. Otherwise starts the same picture again on all tabs, and returns that run's id.
+ * Returns the id of the current run if any tab may paint it, and it is unfinished or has a photo.
+ * Otherwise starts the same picture again on all tabs, and returns that run's id.
  */
 export function ensureRun({ keeper }: MemberSession, samples: number): Promise<string> {
   return keeper.locks.request(STARTING, async () => {
@@ -68,25 +68,26 @@ export function ensureRun({ keeper }: MemberSession, samples: number): Promise<s
   })
 }
 
-/** Returns a run's photo, if it has one. It is a copy, because the file is deleted with its job. */
+/** Returns a run's photo, or null if it has none. */
 async function photoOf(current: RunWithJob | null): Promise<Blob | null> {
   if (!current?.run.photo) return null
   const { photo } = await current.job.shared<Picture>({ timeout: PHOTO_WITHIN })
-  return photo && new Blob([await photo.arrayBuffer()], { type: photo.type })
+  return photo
 }
 
 /**
- * Deletes the earlier runs, starts a new one on the tabs that have the labels `requires`, and
- * returns its id. The run is published only when all its tiles are stored, so that no page waits for
- * the rest if this one dies.
+ * Starts a run on the tabs that have the labels `requires`, and returns its id. The run is published
+ * when all its tiles are stored, and the earlier ones are deleted after that. So the published run
+ * always has its whole job, also if this page dies in between.
  */
 async function replaceRun(keeper: Keeper, what: Omit<Picture, 'run'>, requires: Labels): Promise<string> {
   const id = crypto.randomUUID().slice(0, 8)
-  await Promise.all((await keeper.queue(QUEUE).jobs()).map((earlier) => earlier.delete()))
+  const earlier = await keeper.queue(QUEUE).jobs()
   const job = await start(keeper, { ...what, run: id }, requires)
   await job.added
   const run: Run = { id, job: job.id, photo: what.photo !== null, limited: Object.keys(requires).length > 0 }
   await Promise.all([keeper.create(RUN, null, { ifMissing: true }), keeper.setData(RUN, JSON.stringify(run))])
+  await Promise.all(earlier.map((one) => one.delete()))
   return id
 }
 

@@ -12,7 +12,7 @@ export const notFoundPage: Plugin = {
   name: 'tabkeeper:not-found-page',
   configurePreviewServer({ middlewares, config }) {
     const isBuilt = (path: string): boolean => existsSync(join(resolve(config.root, config.build.outDir), path))
-    // Vite calls the returned function later, so this middleware sees the paths that Vite has resolved.
+    // Vite calls the returned function later, so this middleware sees resolved paths.
     return () =>
       middlewares.use(({ url = '', headers }, response, next) => {
         const [path = ''] = url.split('?')

@@ -67,7 +67,7 @@ function addToSidebar(api: string, topic: string, page: string): void {
   const modules: SidebarItem[] = JSON.parse(readFileSync(file, 'utf8'))
   const entries = modules.find(({ text }) => text === 'tabkeeper')?.items?.find(({ text }) => text === topic)?.items
   if (entries === undefined) throw new Error(`The sidebar of the API reference lacks the topic "${topic}".`)
-  entries.unshift({ text: 'Keeper’s methods', link: `/api/tabkeeper/classes/${page}` })
+  entries.unshift({ text: 'Keeper’s members', link: `/api/tabkeeper/classes/${page}` })
   writeFileSync(file, JSON.stringify(modules))
 }
 

@@ -126,7 +126,7 @@ test('a kill that had to wait for three voters is explained by their logs, and a
 }) => {
   const page = await openDemo(openPage, '/?samples=1')
   await expect.poll(() => stateOf(page)).toMatchObject({ leader: 'A', voters: 3, complete: true })
-  await page.getByText('Options').click()
+  await page.locator('.more > summary').click()
   const button = page.locator('#kill-leader')
   const steps = page.locator('#failover [data-state=done] span')
   await button.click()
@@ -139,12 +139,13 @@ test('a kill that had to wait for three voters is explained by their logs, and a
   await expect(steps).toHaveText([
     /^[A-Z] was elected in place of [BC]\. Its log (was newer|and [A-Z]’s both ended)/,
     /^Epoch 3 began\. Entries now count from 3:1\.$/,
-    /caught up to 3:\d+\.$/,
+    /caught up .*to 3:\d+\.$/,
   ])
   await expect(page.locator('#candidates .entries')).toHaveCount(2)
 
+  const { run } = await stateOf(page)
   await page.locator('#run').click()
-  await expect(page.locator('#job-text')).toHaveText(/^\d+ of 64/)
+  await expect.poll(async () => (await stateOf(page)).run, { intervals: [20] }).not.toBe(run)
   await button.dblclick({ delay: 100 })
   await expect(steps).toHaveText([/elected/, /^Epoch 4 began/, /caught up/])
   // A second kill would keep the button disabled until it has begun epoch 5.

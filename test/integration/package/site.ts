@@ -69,7 +69,7 @@ async function visit(page: Page, address: string): Promise<void> {
   await expect(page.locator('#picture')).toBeVisible()
 }
 
-/** Checks that a visitor sees where a link has led: to a heading, an API page, or no page at all. */
+/** Checks that a visitor sees where a link has led: to a heading, an API page, or no page. */
 async function followLinks(page: Page, address: string): Promise<void> {
   for (const width of [390, 1280, 1500, 1600]) {
     await page.setViewportSize({ width, height: 800 })
