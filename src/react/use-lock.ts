@@ -30,6 +30,13 @@ const untilAborted = (signal: AbortSignal): Promise<void> =>
  * request, so components of one page also compete with each other. If the lock is released or lost,
  * the hook requests it again. After an interruption that the session survives, it keeps the lock,
  * and returns a new hold. While `name` is null, it requests nothing.
+ *
+ * The hook releases a lost hold when it has the new one. From then on, a write without a version is
+ * refused only if the page last read its node under the lost hold, with `getData`, `get` or
+ * `update`, and the node has changed since. Reading it again, anywhere in the page, or unmounting
+ * ends that. A late write to any other node cannot be told from a new one, and neither can a
+ * store's, because a store always reads again. The same holds for the terms of
+ * {@link useLeadership}.
  */
 export function useLock(name: string | null, options: Omit<AcquireOptions, 'signal' | 'steal'> = {}): Locked {
   checkOptions(options, ['mode', 'timeout', 'lossPolicy'])

@@ -41,6 +41,8 @@ export const BARRIERS_ROOT = '/tk/barriers'
  * A barrier that blocks pages from `close` until `open`. Pages that were waiting when it opened
  * continue, even if it is closed again immediately. Get one from `keeper.barrier`. Curator:
  * DistributedBarrier.
+ *
+ * A keeper's calls on one barrier take effect in their order, even on separate objects.
  */
 export class Barrier extends Opaque {
   readonly #context: RecipeContext

@@ -46,6 +46,9 @@ export class Counter extends Opaque {
    * Adds `delta`, which may be negative, and resolves with the new value. A keeper's concurrent
    * calls share a write. They count in their order, and each resolves with the sum up to its own.
    *
+   * That includes calls on separate objects. A call whose sum is not a safe integer rejects alone,
+   * but if the session ends during the write, all of them reject.
+   *
    * @throws `KeeperError` with `BadArguments` if `delta` or the sum is not a safe integer. After
    * `Timeout`, `Aborted` or `SessionExpired`, the addition may have been applied anyway.
    */

@@ -53,6 +53,10 @@ export class LockLostError extends Error {
  * the session can expire. It aborts immediately if the session timeout is 5 s or less, with the role
  * `client`, with the option `server`, and in a test ensemble. A page that is asleep learns of the
  * loss too late, so protect writes to other systems with the fencing token.
+ *
+ * The default is the same for permits, terms and partitions. A member that is still connected also
+ * aborts such holds if no quorum has confirmed its session for almost a whole timeout. With
+ * `suspended`, the signal also aborts after every freeze.
  */
 export type LossPolicy = 'suspended' | 'lost'
 

@@ -186,6 +186,8 @@ export class Services extends Opaque {
   /**
    * Yields the list of instances now and after every change. The iteration ends with `break` or
    * `signal`, and throws when the keeper has ended.
+   *
+   * An instance that has not changed may be the same object as in the previous list.
    */
   async *watch(
     service: string,
