@@ -9,6 +9,12 @@ export const QUEUES_ROOT = '/tk/q'
 export const BUCKETS = 256
 
 /**
+ * Ends the id of a worker that the browser may stop at any time. It is part of the id, because the
+ * worker's znode is gone when the dispatcher revokes its leases.
+ */
+export const STOPPABLE = '-stoppable'
+
+/**
  * A lease assigns one attempt of a task to the worker with the id `wid`. It is the node
  * `a/<wid>/<id>.<attempt>` below the queue.
  */

@@ -121,6 +121,9 @@ export interface AddOptions {
    * attempt in a Web Worker or child process that has run other tasks, where it otherwise requeues
    * the task. `Infinity` sets no limit.
    *
+   * A browser stops a service worker routinely, so the stops of a keeper with `workerHost` are
+   * counted separately. A task survives 30 times as many of them: 90 by default, and none with 0.
+   *
    * @defaultValue 3
    */
   readonly maxCrashes?: number

@@ -123,7 +123,7 @@ export async function reportOf(
     meta: decodeMeta(record.meta),
     addedAt: stat.ctime,
     state,
-    reason: stop === null ? reason : `${reason}; ${stop}`,
+    reason: [reason, stop, stopsOf(record)].filter(Boolean).join('; '),
     reasonCode,
     attempt,
     worker,
@@ -136,6 +136,9 @@ export async function reportOf(
     copies,
   }
 }
+
+const stopsOf = ({ state, stops }: TaskRecord): string | null =>
+  state === 'wait' && stops ? `attempts that ended because the browser stopped their worker: ${stops}` : null
 
 /** Everything besides its record that determines a task's state and the reason for it. */
 interface TaskConditions {

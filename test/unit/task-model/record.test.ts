@@ -12,6 +12,7 @@ import {
   failedRecord,
   givenBackRecord,
   revivedRecord,
+  stoppedRecord,
   unfitRecord,
 } from '../../../src/task-model/transitions.ts'
 import { fromValue, toValue } from '../../../src/task-model/values/value.ts'
@@ -95,6 +96,18 @@ describe('the record after a step', () => {
     for (let i = 0; i < 3; i++) record = crashedRecord(record)
     expect(record.state).toBe('wait')
     expect(crashedRecord(record)).toMatchObject({ state: 'failed', failure: { name: 'WorkerCrashed' } })
+  })
+
+  test('stops of a service worker count apart from crashes, and end a task that never finishes', () => {
+    let record = stoppedRecord(task())
+    expect(record).toMatchObject({ state: 'wait', stops: 1, crashes: 0, attempt: 1, delay: 0 })
+    for (let stops = 1; stops < 90; stops++) record = decodeRecord(encodeRecord(stoppedRecord(record)))
+    expect(record).toMatchObject({ state: 'wait', stops: 90, crashes: 0, delay: 1000 })
+    const failed = stoppedRecord(record)
+    expect(failed).toMatchObject({ state: 'failed', failure: { name: 'WorkerCrashed' } })
+    expect(revivedRecord(failed, []).stops).toBeUndefined()
+    expect(stoppedRecord({ ...task(), maxCrashes: 0 }).state).toBe('failed')
+    expect(stoppedRecord(withoutFurtherAttempts(task(), 'newer') as TaskRecord).state).toBe('cancelled')
   })
 
   test('only the first attempt waits for other tasks, also after a retry by hand', () => {
