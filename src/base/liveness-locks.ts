@@ -23,6 +23,13 @@ export const replicaLock = (identity: { readonly ensemble: EnsembleId; readonly 
  */
 export const sessionLock = (ensemble: EnsembleId, session: string): string => `${prefix(ensemble)}session:${session}`
 
+/**
+ * This znode exists once a keeper has run in a service worker or a dedicated worker, which have no
+ * localStorage. Each keeper with a replica then records its session in an ephemeral child, named by
+ * `sessionToHex`, so that the next replica can end the sessions whose locks are free.
+ */
+export const LOCKED_SESSIONS = '/tk/locked-sessions'
+
 /** Parses the name of a Web Lock. Returns null if it is not a liveness lock of this ensemble. */
 export function livenessLockOf(ensemble: EnsembleId, name: string): LivenessLock | null {
   if (!name.startsWith(prefix(ensemble))) return null

@@ -53,6 +53,8 @@ export interface Backend {
   readonly holdsData?: boolean
   /** Called when the page's replica has restarted, or has caught up from a server log. */
   onrenewed?: (() => void) | null
+  /** Called with the id of each session that must be recorded below `LOCKED_SESSIONS`. */
+  onlocked?: ((id: string) => Promise<unknown>) | null
   /** The clock for the session's pings and for all timeouts of recipes. */
   readonly clock: Clock
   /** The notice to emit if the page waits long for a session. */

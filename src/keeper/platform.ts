@@ -37,16 +37,11 @@ export function checkPlatform(
   role: keyof typeof NEEDED,
   { signaling }: Pick<KeeperOpenOptions, 'signaling'> = {},
 ): void {
-  if ('WorkerGlobalScope' in globalThis) {
-    // Do not suggest the option `server` in a service worker, which cannot use `import()` to load
-    // the code for it.
-    const server =
-      'registration' in globalThis ? '' : '; or open it here with `server`, as a client of ZooKeeper servers'
+  if ('WorkerGlobalScope' in globalThis)
     throw new KeeperError(
       'Unsupported',
-      `Keeper.open works in a page, not in a worker: a keeper needs the page's lifecycle events and localStorage. Open the keeper in the page, and pass on to the worker what it needs${server}.`,
+      'In a worker, import Keeper and workerHost from tabkeeper/service-worker, and pass the option `host: workerHost()`.',
     )
-  }
   if (role === 'member' && globalThis.origin === 'null' && location.protocol !== 'file:')
     throw unsupported('This page has no storage: its sandbox needs allow-same-origin.')
   if (globalThis.isSecureContext === false)

@@ -212,7 +212,7 @@ test('the page is told immediately that a policy forbids its worker @timed', asy
   complaints.splice(0)
 })
 
-test('Keeper.open in a worker reports that it needs a page', async ({ tabs }) => {
+test('Keeper.open in a worker reports that it needs a host', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   const said = await page.evaluate(async () => {
     const script = `import(${JSON.stringify(`${location.origin}/src/index.ts`)})
@@ -221,7 +221,7 @@ test('Keeper.open in a worker reports that it needs a page', async ({ tabs }) =>
     const worker = new Worker(URL.createObjectURL(new Blob([script], { type: 'text/javascript' })), { type: 'module' })
     return new Promise((resolve) => worker.addEventListener('message', ({ data }) => resolve(data)))
   })
-  expect(said).toEqual(['Unsupported', expect.stringMatching(/not in a worker.*Open the keeper in the page/)])
+  expect(said).toEqual(['Unsupported', expect.stringMatching(/In a worker.*tabkeeper\/service-worker.*workerHost/)])
 })
 
 test('when the worker dies, the keeper is lost, and no call hangs', { tag: '@story' }, async ({ tabs }) => {

@@ -6,6 +6,7 @@ import { deserialize, serialize } from 'node:v8'
 import { createServer, type ViteDevServer } from 'vite'
 import { IS_PREBUILT } from '../fixtures/prebuilt.ts'
 import { buildBlankPage, buildGroup, GROUPS, type Site, type Sources, THIS_CHECKOUT } from './site.ts'
+import { workerScript } from './worker-scripts.ts'
 
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
@@ -61,9 +62,11 @@ export async function serve(sources?: Sources): Promise<Serving> {
   }
   let vite: Promise<ViteDevServer> | null = null
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const { pathname } = new URL(request.url ?? '/', 'http://here')
+    const { pathname, searchParams } = new URL(request.url ?? '/', 'http://here')
     const path = pathname === '/' ? '/index.html' : pathname
-    const body = await builtFile(path)
+    const isWorker = /^\/test\/.*\/service-worker\.ts$/.test(path)
+    const version = Number(searchParams.get('version')) || undefined
+    const body = await (isWorker ? workerScript(path, version) : builtFile(path))
     if (body === undefined) {
       vite ??= serveSources(sources?.top ?? THIS_CHECKOUT)
       return (await vite).middlewares(request, response)

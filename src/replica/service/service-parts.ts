@@ -47,7 +47,7 @@ export interface TaskFiles {
   close(): void
 }
 
-/** What the worker's composition root (workers/replica.ts) provides to the Service. */
+/** What the worker's composition root (browser-parts.ts) provides to the Service. */
 export interface ServiceParts {
   claim(options: StartOptions): Promise<ClaimedReplica>
   /**
@@ -76,6 +76,8 @@ export interface ServiceParts {
    * storage/lock-requests.ts).
    */
   endLockRequests?(): void
+  /** Called with the new replica. The returned function is called when that replica has ended. */
+  attend?(replica: Replica, ensemble: EnsembleId): () => void
   /** Ends this worker. */
   exit(): void
   /**
@@ -88,6 +90,7 @@ export interface ServiceParts {
 /** The Service's components, which exist once `start` has succeeded. */
 export interface Running {
   readonly ensemble: EnsembleId
+  readonly options: StartOptions
   /** See `Claim.mayReopen`. */
   readonly mayReopen: (() => boolean) | undefined
   /** See `TxnLog.isOwner`. */
@@ -120,7 +123,7 @@ export interface Running {
   readonly deadSessions: DeadSessionCloser
   /** Runs the replicas of dead tabs while their votes are needed. */
   readonly adoption: Adoption
-  /** Frees the logs of stopped tabs. Null unless this worker offers its own log too. */
+  /** Frees the logs of stopped tabs and workers. Null if none can have offered its log. */
   readonly takeover: Takeover | null
   readonly files: TaskFiles | null
   /** Forwards channel messages between pages. */

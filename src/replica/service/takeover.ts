@@ -9,6 +9,8 @@ import { votesAtServer } from '../../zab/witness.ts'
 export interface TakeoverParts extends Eviction {
   /** The core of the page's own replica. */
   readonly peer: Readonly<Peer>
+  /** True if the keeper is no page that may be stopped, so that it need not be visible. */
+  readonly actsHidden?: boolean
   now(): number
   /** See `Adoption.untilSurveyed`. */
   untilSurveyed(): Promise<void>
@@ -70,8 +72,9 @@ export class Takeover {
    */
   get #isNeeded(): boolean {
     const { role, visibility, history } = this.#parts.peer
+    const isHidden = visibility.hidden && !this.#parts.actsHidden
     const hasLeader = role.kind !== 'looking' && role.phase === 'broadcast'
-    return this.#state !== 'stopped' && !hasLeader && !visibility.hidden && !votesAtServer(configOf(history))
+    return this.#state !== 'stopped' && !hasLeader && !isHidden && !votesAtServer(configOf(history))
   }
 
   #wasBlocked({ offer }: OfferedLog): boolean {

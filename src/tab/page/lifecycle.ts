@@ -18,9 +18,9 @@ export const isPhone = ({
 /** True where a hidden page may be stopped together with its worker, without an event. */
 export const mayBeStopped = (): boolean => isWebKit() || isPhone(globalThis.navigator ?? { userAgent: '' })
 
-/** Calls `tell` with whether the page is hidden: immediately, and on every change. */
+/** Calls `tell` with whether the page is hidden, now and on every change. A worker always is. */
 export function watchVisibility(tell: (hidden: boolean) => void, signal: AbortSignal): void {
-  const look = (): void => tell(document.visibilityState === 'hidden')
+  const look = (): void => tell((globalThis.document?.visibilityState ?? 'hidden') === 'hidden')
   onPageEvent('visibilitychange', look, { signal })
   look()
 }

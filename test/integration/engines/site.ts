@@ -1,6 +1,7 @@
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { SWITCH_ON } from '../../browser/debug-log.ts'
+import { REMOTE_WORKER, workerScript } from '../../browser/worker-scripts.ts'
 import { nextVersionLib } from '../../fixtures/next-version.ts'
 import { buildPackage } from '../../fixtures/prebuilt.ts'
 import { run } from '../package/run.ts'
@@ -59,7 +60,7 @@ serveTasks({ square: (n) => n * n })
 
 /**
  * Packs the library and serves it from a folder, as it is, to an application without a bundler:
- * `index.html`, `elsewhere.html` and the Worker `jobs.js`.
+ * `index.html`, `elsewhere.html` and the workers `jobs.js` and `worker-keeper.js`.
  */
 export async function serveApplication(top: string, folder: string): Promise<Site> {
   await buildPackage()
@@ -71,6 +72,7 @@ export async function serveApplication(top: string, folder: string): Promise<Sit
   writeFileSync(join(folder, 'index.html'), applicationWith(LIBRARY))
   writeFileSync(join(folder, 'elsewhere.html'), ELSEWHERE)
   writeFileSync(join(folder, 'jobs.js'), JOBS)
+  writeFileSync(join(folder, 'worker-keeper.js'), await workerScript(REMOTE_WORKER))
   return await serveFolder(folder)
 }
 

@@ -7,6 +7,7 @@ import { SignalServer } from '../../../src/node/index.ts'
 import { ENGINES, type Engine } from './engines.ts'
 import { LONGER_THAN_A_SESSION_MS, type Page, type Play, type Story } from './play.ts'
 import { VERSION_STORIES } from './versions.ts'
+import { WORKER_STORIES } from './workers.ts'
 
 const read = (page: Page, path: string): Promise<string> =>
   page.do(async (keeper, at) => {
@@ -495,4 +496,5 @@ export const STORIES: Readonly<Record<string, Story>> = {
   },
 
   ...VERSION_STORIES,
+  ...WORKER_STORIES,
 }

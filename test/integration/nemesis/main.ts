@@ -1,6 +1,6 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
 // [--only FAULT,…] [--mutant NAME] [--workload tree|jobs|space] [--engine webkit|firefox]
-// [--deploy]`
+// [--deploy] [--service-worker]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -11,7 +11,7 @@ import { HOSTS } from '../servers/hosts.ts'
 import { Cluster } from './cluster.ts'
 import { FAULTS } from './faults.ts'
 import { serveDeployedSite } from './jobs/deployed-site.ts'
-import { jobFaultsOf } from './jobs/faults.ts'
+import { jobFaultsOf, SERVICE_WORKER_FAULTS } from './jobs/faults.ts'
 import { Pool } from './jobs/pool.ts'
 import { runJobs } from './jobs/run.ts'
 import { run } from './run.ts'
@@ -25,6 +25,7 @@ const { values } = parseArgs({
     workload: { type: 'string', default: 'tree' },
     engine: { type: 'string' },
     deploy: { type: 'boolean', default: false },
+    'service-worker': { type: 'boolean', default: false },
     only: { type: 'string' },
     mutant: { type: 'string' },
   },
@@ -36,8 +37,10 @@ const seconds = Number(values.seconds)
 const store = values.store as keyof typeof HOSTS
 const hasJobs = values.workload === 'jobs'
 const engine = ENGINES.find(({ name }) => values.engine && name.toLowerCase().startsWith(values.engine))
+const hasServiceWorker = values['service-worker']
+const jobFaults = hasServiceWorker ? SERVICE_WORKER_FAULTS : jobFaultsOf(engine?.name)
 const possible = hasJobs
-  ? jobFaultsOf(engine?.name)
+  ? jobFaults
   : Object.keys(FAULTS).filter((name) => !FAULTS[name]?.needsPostgres || store === 'postgres' || store === 'pgbouncer')
 const names = values.only?.split(',') ?? possible
 const mutant = MUTANTS.find(({ name }) => name === values.mutant)
@@ -53,6 +56,8 @@ if (values.engine !== undefined && !(hasJobs && engine))
   refuse('--engine takes webkit or firefox, and needs --workload jobs.')
 if (values.deploy && !(hasJobs && !engine && !mutant))
   refuse('--deploy needs --workload jobs, without --engine or --mutant.')
+if (hasServiceWorker && !(hasJobs && !engine && !mutant && !values.deploy))
+  refuse('--service-worker needs --workload jobs, without --engine, --mutant or --deploy.')
 const lacks = engine?.lacks()
 if (lacks) refuse(lacks)
 if (!(store in HOSTS)) refuse(`--store takes one of: ${Object.keys(HOSTS).join(', ')}`)
@@ -63,12 +68,14 @@ if (values.mutant !== undefined && mutant === undefined)
 const fixedSite = values.deploy ? null : await serve(mutant && { mutant })
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
-  const file = `out/nemesis-${values.workload}-${values.engine ?? store}${values.deploy ? '-deploy' : ''}-${seed}.log`
+  const file = `out/nemesis-${values.workload}-${hasServiceWorker ? 'service-worker' : (values.engine ?? store)}${values.deploy ? '-deploy' : ''}-${seed}.log`
   mkdirSync('out', { recursive: true })
   writeFileSync(file, '')
   const deployedSite = values.deploy ? await serveDeployedSite() : null
   const { origin } = (deployedSite ?? fixedSite) as Serving
-  const pool = hasJobs ? new Pool(origin, engine ? { engine } : { server: HOSTS[store]() }) : null
+  const pool = hasJobs
+    ? new Pool(origin, hasServiceWorker ? { hasServiceWorker } : engine ? { engine } : { server: HOSTS[store]() })
+    : null
   // A run that hangs and is killed leaves its log too.
   if (pool) pool.ontrace = (line) => appendFileSync(file, `${line}\n`)
   const { violations, summary, trace } = pool

@@ -8,9 +8,11 @@ const ENTRIES = ['index', 'node', 'react', 'stores', 'testing', 'inspector', 'in
 const PROGRAM = `import { createElement } from 'react'
 import { type BackoffOptions, Cache, Cell, type InvitationOptions, Keeper, KeeperError, TaskQueue, type TasksOf } from 'tabkeeper'
 import { KeeperProvider, useKeeper } from 'tabkeeper/react'
+import { Keeper as WorkerKeeper, workerHost } from 'tabkeeper/service-worker'
 import { type ValueStore, valueStore } from 'tabkeeper/stores'
 
 export const open = (): Promise<Keeper> => Keeper.open({ ensemble: 'typed' })
+export const inWorker = (): Promise<Keeper> => WorkerKeeper.open({ ensemble: 'typed', host: workerHost() })
 export const isOurs = (error: unknown): boolean => error instanceof KeeperError && error.code === 'NoNode'
 export const App = ({ keeper }: { keeper: Keeper }) => createElement(KeeperProvider, { keeper, children: null })
 export const useOurs = (): Keeper | null => useKeeper()

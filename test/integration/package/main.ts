@@ -20,6 +20,7 @@ import { checkNodeDevice } from './node-device.ts'
 import { soakWorker } from './node-soak.ts'
 import { checkOtherPlatforms } from './other-platforms.ts'
 import { npmInstall, run } from './run.ts'
+import { checkServiceWorker } from './service-worker.ts'
 import type { Setup } from './setup.ts'
 import { install, SETUPS } from './setups.ts'
 import { checkTesting } from './testing/check.ts'
@@ -48,7 +49,7 @@ const say = (line: string) => console.log(`package: ${line}`)
 const kib = (bytes: number) => `${Math.round(bytes / 1024)} KiB`
 
 /** Without the documents: there is one for each decision. */
-const MOST_FILES = 140
+const MOST_FILES = 142
 const NEEDED = ['lib/index.js', 'lib/index.d.ts', 'lib/worker.js', 'lib/node.js', 'lib/cli.js', 'LICENSE', 'README.md']
 
 async function pack(into: string): Promise<string> {
@@ -137,6 +138,8 @@ async function check(tarball: string, temporary: string): Promise<void> {
   say('its API is that of the report')
   checkBuildName(join(folder, 'node_modules/tabkeeper/lib'))
   say('page, workers and servers have the same name of the build')
+  await checkServiceWorker(folder, bin('esbuild'))
+  say('Vite and esbuild build a service worker that needs no import()')
   await checkOtherPlatforms(folder)
   say('where it brings no LevelDB, its servers use the one that the application installs')
 }

@@ -60,6 +60,6 @@ test('the error on a server names rendering and the host for Node, and no browse
 
 test('the error in a worker does not blame WebRTC, which tabs do not need', () => {
   vi.stubGlobal('WorkerGlobalScope', class {})
-  expect(() => checkPlatform('member')).toThrow(/not in a worker.*lifecycle.*Open the keeper in the page/)
+  expect(() => checkPlatform('member')).toThrow(/In a worker.*tabkeeper\/service-worker.*workerHost/)
   expect(() => checkPlatform('member')).not.toThrow(/WebRTC/)
 })

@@ -13,6 +13,8 @@ import { within } from '../../engines/trail.ts'
 /** A loaded blank page of the test server. */
 export interface JobPage extends Pick<Tab, 'run' | 'reload' | 'close'> {
   pid(): Promise<number>
+  /** Only Chromium can. */
+  stopServiceWorkers?(): Promise<void>
   /** Is called with uncaught errors that the page itself cannot see, such as those of its workers. */
   onerror?: (error: unknown) => void
 }
@@ -47,6 +49,12 @@ export function chromiumBrowser(origin: string, onlog: Browser['onlog']): JobBro
           await page.waitForFunction('"tabkeeper" in window', { polling: 50 })
         },
         close: () => page.close(),
+        async stopServiceWorkers() {
+          const session = await page.createCDPSession()
+          await session.send('ServiceWorker.enable')
+          await session.send('ServiceWorker.stopAllWorkers')
+          await session.detach()
+        },
       }
       return opened
     },

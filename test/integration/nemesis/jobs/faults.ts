@@ -47,6 +47,15 @@ export const JOB_FAULTS: Readonly<Record<string, (strike: Strike) => Promise<voi
   },
 }
 
+/** The faults of a Chromium with a service worker, which is also stopped throughout the run. */
+export const SERVICE_WORKER_FAULTS: readonly string[] = [
+  'close a tab',
+  'reload a tab',
+  'crash a tab',
+  'suspend a tab',
+  'kill the browser',
+]
+
 /** Returns the faults for an engine's name, or for the pool of Chromiums. */
 export function jobFaultsOf(engine: string | undefined): readonly string[] {
   const common = ['close a tab', 'reload a tab']

@@ -52,11 +52,20 @@ export async function probe(): Promise<void> {
 
 export const abortTransactions = async (): Promise<void> => strike('abort')
 
-export async function beMember({ name, server }: { name: string; server: string | undefined }): Promise<void> {
+/** With `isFaulty`, `abortTransactions` reaches the page's replica. */
+export async function beMember({
+  name,
+  server,
+  isFaulty,
+}: {
+  name: string
+  server: string | undefined
+  isFaulty: boolean
+}): Promise<void> {
   tabName = name
   const options = server
     ? { secret: 'a secret of 16 bytes or more', signaling: [server] }
-    : { worker: () => faultyWorker() }
+    : isFaulty && { worker: () => faultyWorker() }
   window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'jobs', ...options, onNotice })
   window.keeper.addEventListener('state', ({ detail }) => say(`${detail.state}: ${detail.reason}`))
   const services = await Promise.all([

@@ -43,6 +43,7 @@ export interface Device {
 /**
  * Two Chromiums with two tabs each, a guest in a third one, a member in Node, and a signaling server.
  * Or only two tabs of another engine, so that no other device can make up for what its storage loses.
+ * Or two tabs of one Chromium and its service worker.
  */
 export class Pool {
   readonly server: ServerHost | null
@@ -50,6 +51,7 @@ export class Pool {
   readonly guest: Device | null
   /** Null until `admitNode`. */
   node: NodeMember | null = null
+  readonly hasServiceWorker: boolean
   readonly devices: readonly Device[]
   readonly alarms: string[] = []
   /** The calls that have failed on a healthy page. */
@@ -63,26 +65,30 @@ export class Pool {
   #link = ''
   #opened = 0
 
-  constructor(origin: string, setting: { readonly server: ServerHost } | { readonly engine: Engine }) {
+  constructor(
+    origin: string,
+    setting: { readonly server: ServerHost } | { readonly engine: Engine } | { readonly hasServiceWorker: true },
+  ) {
     const device = (name: string): Device => {
-      const onlog = (line: string): void => this.#heard(line)
+      const onlog = (line: string): void => this.heard(line)
       const browser =
         'engine' in setting ? engineBrowser(setting.engine, origin, onlog) : chromiumBrowser(origin, onlog)
       return { name, browser, blobLosses: 0, tabs: new Set() }
     }
     this.server = 'server' in setting ? setting.server : null
+    this.hasServiceWorker = 'hasServiceWorker' in setting
     this.members = (this.server ? ['A', 'B'] : ['A']).map(device)
     this.guest = this.server && device('G')
     this.devices = this.guest ? [...this.members, this.guest] : this.members
   }
 
   /** Handles a line of a console. Those of page.ts begin with the name of their tab. */
-  #heard(line: string): void {
+  heard(line: string): void {
     this.log(line)
     const tab = this.tabs.find(({ name }) => line.startsWith(`${name} `))
     const text = line.slice(line.indexOf(' ') + 1)
     if (tab !== undefined && this.#noteOtherVersion(tab, text)) return
-    if (ALARMS.test(line) && (line.startsWith('Node ') || tab !== undefined)) this.alarms.push(line)
+    if (ALARMS.test(line) && (/^(Node|ServiceWorker) /.test(line) || tab !== undefined)) this.alarms.push(line)
     else if (tab !== undefined && text.startsWith('UpdateNeeded: ')) this.alarms.push(line)
   }
 
@@ -117,7 +123,7 @@ export class Pool {
   }
 
   admitNode(link: string): void {
-    this.node = new NodeMember((line) => this.#heard(line))
+    this.node = new NodeMember((line) => this.heard(line))
     this.node.start(link)
   }
 
@@ -138,12 +144,17 @@ export class Pool {
       needsReload: false,
     }
     device.tabs.add(tab)
-    page.onerror = (error) => this.#heard(`${tab.name} Uncaught: ${error}`)
+    page.onerror = (error) => this.heard(`${tab.name} Uncaught: ${error}`)
     const { name } = tab
     void this.call(tab, 'isNextVersion').then(async (answer) => {
       tab.isNextVersion = answer?.value === true
       if (device === this.guest) await this.call(tab, 'beGuest', { name, link: this.#link })
-      else await this.call(tab, 'beMember', { name, server: this.server?.url })
+      else
+        await this.call(tab, 'beMember', {
+          name,
+          server: this.server?.url,
+          isFaulty: !this.server && !this.hasServiceWorker,
+        })
       tab.isReady = !tab.needsReload
     })
   }

@@ -8,6 +8,7 @@ import { JOB_FAULTS } from './faults.ts'
 import { NODE_FAULTS } from './node-member.ts'
 import type { JobName } from './page.ts'
 import type { Device, Pool, Tab, Value } from './pool.ts'
+import { ServiceWorkerMember } from './service-worker-member.ts'
 
 /** Jobs end within this time after the last fault, and their files are gone after as much again. */
 const PATIENCE_MS = 120_000
@@ -24,6 +25,7 @@ class JobsRun {
   readonly #acknowledged: string[] = []
   readonly #unsettled = new Set<string>()
   readonly counts = { faults: 0, jobs: 0, byGuest: 0, reloads: 0 }
+  readonly serviceWorker = new ServiceWorkerMember()
   #phase: 'faults' | 'finishing' | 'over' = 'faults'
 
   constructor(pool: Pool, seed: number) {
@@ -226,6 +228,7 @@ class JobsRun {
     const deploying = site && this.#deploy(site)
     const working = Promise.all([this.#work('file'), this.#work('short'), deploying])
     const users = site ? [this.#write()] : []
+    if (pool.hasServiceWorker) users.push(this.serviceWorker.play(pool, this.#seed, () => this.#phase === 'faults'))
     const end = performance.now() + 1000 * seconds
     try {
       await Promise.all([
@@ -252,6 +255,9 @@ class JobsRun {
         'no call fails on a healthy page': [...pool.failures],
         'no page has an uncaught error, reports damage or loses its worker': [...pool.alarms],
         'nothing is left of deleted jobs': left,
+        ...(pool.hasServiceWorker && {
+          'the service worker runs tasks, and is stopped': this.serviceWorker.stops > 0 ? [] : ['it was not'],
+        }),
         ...ofDeployment,
       }
     } finally {
@@ -273,9 +279,13 @@ export async function runJobs(
   try {
     const violations = await run.play(seconds, names, site)
     const { faults, jobs, byGuest, reloads } = run.counts
+    const { runs, stops } = run.serviceWorker
+    const elsewhere = pool.hasServiceWorker
+      ? `${runs} runs in the service worker, ${stops} stops of it`
+      : `${byGuest} items by the guest, ${pool.node?.runs ?? 0} runs in Node`
     return {
       violations,
-      summary: `${faults} faults, ${jobs} jobs, ${byGuest} items by the guest, ${pool.node?.runs ?? 0} runs in Node${site ? `, ${reloads} reloads for the update` : ''}`,
+      summary: `${faults} faults, ${jobs} jobs, ${elsewhere}${site ? `, ${reloads} reloads for the update` : ''}`,
       trace: pool.trace,
     }
   } finally {
