@@ -2,6 +2,7 @@
 // page answers 200 to anything, so each request accepts only an answer that no page gives.
 import { NonRetryable, RetryAfter, type TaskContext } from 'tabkeeper'
 import { DetailedError, Upload } from 'tus-js-client'
+import { fetchStack } from './fetch-stack.ts'
 
 export const API = '/api/outbox'
 
@@ -45,17 +46,19 @@ export class Api {
     const authorization = await this.#authorization(signal)
     signal.throwIfAborted()
     let upload: Upload | undefined
-    let timer: number | undefined
+    let timer: ReturnType<typeof setTimeout> | undefined
     return new Promise<string>((resolve, reject) => {
       const expectProgress = (): void => {
         clearTimeout(timer)
-        timer = window.setTimeout(() => reject(new Error('The upload has stalled')), PATIENCE)
+        timer = setTimeout(() => reject(new Error('The upload has stalled')), PATIENCE)
       }
       upload = new Upload(file, {
         endpoint: `${API}/uploads`,
         uploadUrl: typeof checkpoint === 'string' ? checkpoint : null,
         headers: { authorization },
         chunkSize: 1024 * 1024,
+        // In the service worker, only a finished chunk counts as progress, so chunks are smaller.
+        ...(typeof XMLHttpRequest === 'undefined' && { httpStack: fetchStack, chunkSize: 256 * 1024 }),
         // The queue retries and remembers, so tus does neither.
         retryDelays: null,
         storeFingerprintForResuming: false,

@@ -1,11 +1,16 @@
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
+import { requestSync } from './background-sync.ts'
 import { addChange, type Outbox } from './outbox.ts'
 
 const DOCUMENTS = ['Trip report', 'Budget', 'Reading list'] as const
 
-export function Editor({ outbox }: { outbox: Outbox }) {
-  const [doc, setDoc] = useState<string>(DOCUMENTS[0])
-  const [text, setText] = useState('')
+/** Each user's unsaved text in this tab. It outlives the editor, because any tab can switch accounts. */
+export const drafts = new Map<string, { readonly doc: string; readonly text: string }>()
+
+export function Editor({ outbox, user }: { outbox: Outbox; user: string }) {
+  const [doc, setDoc] = useState<string>(drafts.get(user)?.doc ?? DOCUMENTS[0])
+  const [text, setText] = useState(drafts.get(user)?.text ?? '')
+  useEffect(() => void drafts.set(user, { doc, text }), [user, doc, text])
   const [isSaving, setSaving] = useState(false)
   const [copying, setCopying] = useState(0)
   const [error, setError] = useState('')
@@ -15,7 +20,11 @@ export function Editor({ outbox }: { outbox: Outbox }) {
   async function save(): Promise<void> {
     setError('')
     setSaving(true)
-    await addChange(outbox, 'edit', { doc, text }).then(() => setText(''), showError)
+    await addChange(outbox, 'edit', { doc, text }).then(() => {
+      drafts.delete(user)
+      setText('')
+      requestSync(user)
+    }, showError)
     setSaving(false)
   }
 
@@ -24,7 +33,8 @@ export function Editor({ outbox }: { outbox: Outbox }) {
     input.value = ''
     setError('')
     setCopying((count) => count + 1)
-    await Promise.all(files.map((file) => addChange(outbox, 'attach', { doc, file }).catch(showError)))
+    const add = (file: File) => addChange(outbox, 'attach', { doc, file }).then(() => requestSync(user), showError)
+    await Promise.all(files.map(add))
     setCopying((count) => count - 1)
   }
 

@@ -5,13 +5,13 @@ import { Keeper } from 'tabkeeper'
 import { KeeperProvider, useKeeperState, useWorker } from 'tabkeeper/react'
 import { offerReload } from '../common/reload.ts'
 import { Action } from './action.tsx'
-import { Editor } from './editor.tsx'
-import { handlersFor, type Outbox, openOutbox } from './outbox.ts'
+import { installServiceWorker, requestSync } from './background-sync.ts'
+import { drafts, Editor } from './editor.tsx'
+import { ensembleOf, handlersFor, type Outbox, openOutbox } from './outbox.ts'
 import { Pending, UNSENT } from './pending.tsx'
 import { ServerPanel } from './server-panel.tsx'
 
 const ACCOUNTS = ['Work', 'Personal']
-const ensembleOf = (user: string): string => `outbox-${user.toLowerCase()}`
 
 // This key stands in for your application's login, which all tabs share.
 const LOGIN = 'outbox-user'
@@ -26,9 +26,11 @@ function subscribe(changed: () => void): () => void {
   return () => stop.abort()
 }
 
+const hasUnsent = async (outbox: Outbox): Promise<boolean> =>
+  !(await outbox.tasks({ state: UNSENT, limit: 1 }).next()).done
+
 async function signOut(outbox: Outbox, user: string): Promise<void> {
-  const { done: isEmpty } = await outbox.tasks({ state: UNSENT, limit: 1 }).next()
-  if (!isEmpty && !confirm('Some changes have not been sent. Delete them and sign out?')) return
+  if ((await hasUnsent(outbox)) && !confirm('Some changes have not been sent. Delete them and sign out?')) return
   await Keeper.forget({ ensemble: ensembleOf(user), force: true })
   setUser('')
 }
@@ -36,6 +38,14 @@ async function signOut(outbox: Outbox, user: string): Promise<void> {
 function Workspace({ outbox, user }: { outbox: Outbox; user: string }) {
   const handlers = useMemo(() => handlersFor(outbox, user), [outbox, user])
   const { error } = useWorker(outbox, handlers, { whileOnline: true, slots: 2 })
+  // The browser gives up a sync after three attempts, so it is requested again when the user leaves.
+  useEffect(() => {
+    const request = async (): Promise<void> => {
+      if (document.hidden && (await hasUnsent(outbox).catch(() => false))) requestSync(user)
+    }
+    document.addEventListener('visibilitychange', request)
+    return () => document.removeEventListener('visibilitychange', request)
+  }, [outbox, user])
   return (
     <>
       <div className="bar">
@@ -55,7 +65,7 @@ function Workspace({ outbox, user }: { outbox: Outbox; user: string }) {
         </p>
       )}
       <div className="column">
-        <Editor outbox={outbox} />
+        <Editor outbox={outbox} user={user} />
         <Pending outbox={outbox} />
       </div>
       <ServerPanel user={user} />
@@ -66,6 +76,9 @@ function Workspace({ outbox, user }: { outbox: Outbox; user: string }) {
 function Account({ user }: { user: string }) {
   const { keeper, notice, error } = useKeeperState()
   useEffect(() => offerReload(error ?? notice), [error, notice])
+  useEffect(() => {
+    if (notice?.code === 'Removed') drafts.delete(user)
+  }, [notice, user])
   const [outbox, setOutbox] = useState<Outbox>()
   const [failure, setFailure] = useState<Error>()
   useEffect(() => {
@@ -119,10 +132,14 @@ function App() {
           </section>
         )}
       </main>
+      <footer>
+        <a href="../">All examples of Tabkeeper</a>
+      </footer>
     </>
   )
 }
 
+installServiceWorker()
 createRoot(document.getElementById('root')!).render(
   <StrictMode>
     <App />

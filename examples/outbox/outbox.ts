@@ -11,6 +11,8 @@ interface Changes {
 export type Outbox = TaskQueue<Changes>
 export type ChangeName = keyof Changes
 
+export const ensembleOf = (user: string): string => `outbox-${user.toLowerCase()}`
+
 /** Configures the queue before any worker starts, so that no change is sent out of order. */
 export async function openOutbox(keeper: Keeper): Promise<Outbox> {
   const outbox = keeper.queue<Changes>('outbox')
@@ -18,13 +20,16 @@ export async function openOutbox(keeper: Keeper): Promise<Outbox> {
   return outbox
 }
 
+/** The lock keeps a change of another tab from overtaking a file that is still being stored. */
 export const addChange = <K extends ChangeName>(outbox: Outbox, name: K, change: Changes[K]['in']) =>
-  outbox.add(name, change, {
-    group: change.doc,
-    retry: { max: Number.POSITIVE_INFINITY, backoff: { max: 15_000 } },
-    // A killed browser counts as a crash, and a long upload may outlive many.
-    maxCrashes: 1000,
-  })
+  navigator.locks.request(`outbox: ${change.doc}`, () =>
+    outbox.add(name, change, {
+      group: change.doc,
+      retry: { max: Number.POSITIVE_INFINITY, backoff: { max: 15_000 } },
+      // A killed browser counts as a crash, and a long upload may outlive many.
+      maxCrashes: 1000,
+    }),
+  )
 
 export function handlersFor(outbox: Outbox, user: string): Handlers<Changes> {
   const api = new Api(user, (ms) => outbox.pause({ for: ms }))

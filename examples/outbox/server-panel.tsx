@@ -20,7 +20,8 @@ const FAULTS = [
 export function ServerPanel({ user }: { user: string }) {
   const [received, setReceived] = useState<readonly Received[] | null>([])
   const [hint, setHint] = useState(
-    'Choose a fault, then save a change. Or turn off your network, reload, or open a second tab.',
+    // The service worker caches only the files of a build.
+    `Choose a fault, then save a change. Or turn off your network, ${import.meta.hot ? '' : 'reload, '}or open a second tab.`,
   )
   useEffect(() => {
     const read = (): void =>

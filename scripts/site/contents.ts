@@ -25,7 +25,7 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Start: ['README.md', 'examples/README.md'],
   Guides: [
     ...guides('tutorial', 'jobs', 'api', 'reuse', 'tasks', 'typescript', 'engines', 'devices', 'node-devices'),
-    ...guides('data', 'tabs', 'outbox', 'react', 'stores', 'board', 'troubleshooting'),
+    ...guides('data', 'tabs', 'outbox', 'service-workers', 'react', 'stores', 'board', 'troubleshooting'),
   ],
   Reference: Object.values(REFERENCE).flat(),
   Internals: [

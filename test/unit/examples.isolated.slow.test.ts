@@ -18,6 +18,7 @@ const GIVEN: Readonly<Record<string, string>> = {
   httpServer: "import('node:http').Server",
   userOf: "(request: import('node:http').IncomingMessage) => Promise<string | null>",
   freshToken: '() => Promise<string>',
+  self: '{ addEventListener(type: string, listener: (event: { waitUntil(work: Promise<void>): void }) => void): void }',
   userName: 'string',
   showEditor: '(text: string, signal: AbortSignal) => Promise<string>',
 }
@@ -39,6 +40,7 @@ const options = {
     'tabkeeper/inspector': ['../../src/inspector/index.ts'],
     'tabkeeper/node': ['../../src/node/index.ts'],
     'tabkeeper/react': ['../../src/react/index.ts'],
+    'tabkeeper/service-worker': ['../../src/service-worker/index.ts'],
     'tabkeeper/stores': ['../../src/stores/index.ts'],
     'tabkeeper/testing': ['../../src/testing/index.ts'],
   },
