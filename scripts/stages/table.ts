@@ -177,6 +177,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   'nemesis-leveldb': nemesis(300, '--seeds', '1-10'),
   'nemesis-jobs': nemesis(180, '--workload', 'jobs', '--seeds', '1-5'),
   'nemesis-jobs-deploy': nemesis(90, '--workload', 'jobs', '--deploy', '--seeds', '1-2'),
+  'nemesis-service-worker': nemesis(180, '--workload', 'jobs', '--service-worker', '--seeds', '1-3'),
   'nemesis-jobs-space': space(),
   'nemesis-webkit': inWebKit(nemesis(180, '--workload', 'jobs', '--engine', 'webkit', '--seeds', '1-3')),
   'nemesis-firefox': needing(['firefox'], nemesis(180, '--workload', 'jobs', '--engine', 'firefox')),
