@@ -27,7 +27,12 @@ export class TaskFailedError extends TaskError {
   override readonly name = 'TaskFailedError'
   /** Identifies this error without `instanceof`. */
   override readonly code = 'TaskFailed'
-  /** The error that the last attempt threw, or another cause of the failure, such as `Expired`. */
+  /**
+   * The error that the last attempt threw, or another cause of the failure, such as `Expired`.
+   *
+   * Of a thrown object that is not an error, it has the fields as text. A message of more than 2000
+   * characters keeps its beginning and its end.
+   */
   readonly failure: TaskFailure
   /** For an item of a job, the position of its input. */
   readonly index: number | undefined

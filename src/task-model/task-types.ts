@@ -79,6 +79,10 @@ export interface AddOptions {
    * a letter, a digit or `_`. Any other is stored as a readable part and a hash. Reports, lists,
    * events and `context.id` have this *stored id*. Every call accepts both forms.
    *
+   * A handle's `id` and the `taskId` of its errors have the form that you have passed, as do errors
+   * about a job as a whole. Errors about a job's items, or about a taken or missing task, have the
+   * stored id. To find a handle's task in a list, take the id of its report.
+   *
    * @defaultValue a random id
    */
   readonly id?: string
@@ -87,6 +91,9 @@ export interface AddOptions {
    * reports have it, also after its end, and so does `context.meta`, except at a guest. It is copied
    * like an input. A call that joins an existing task, by `id` or by `dedup`, does not change it.
    * More than 4,096 bytes are refused with `TooLarge`, and a file with `BadArguments`.
+   *
+   * A task that replaces another has its own, and each task of a schedule has that of the
+   * schedule's `options`.
    */
   readonly meta?: unknown
   /**
@@ -99,6 +106,8 @@ export interface AddOptions {
   /**
    * Milliseconds before the first attempt. They are measured by the clock of the dispatcher, which
    * assigns the queue's tasks to workers.
+   *
+   * The delay starts when the task is stored.
    *
    * @defaultValue 0
    */
@@ -151,12 +160,20 @@ export interface AddOptions {
   /**
    * The task's group. Groups are served in turns, and can have their own limits: see
    * `queue.configure`. Any well-formed string of 1 to 255 characters.
+   *
+   * Reports and `config` have the name as you have passed it. `configure` also accepts its stored
+   * form, but refuses both forms of one name in the same call.
    */
   readonly group?: string
   /**
    * The task's dependencies: tasks and jobs, or their ids, that must have ended before its first
    * attempt. `add` rejects with `NoNode` if one does not exist, with `BadArguments` for a cycle,
    * and with `TooLarge` for more than about 10,000. A job of any size counts as one.
+   *
+   * It may name the `id` of this keeper's earlier `add`, `addAll` or `map` call that you have not
+   * awaited. The handle of a job that `map` has resumed makes `add` wait until all its inputs are
+   * stored and compared. To wait without a time limit, await `job.added` first. To accept the
+   * stored job whatever its inputs, pass `job.id`.
    */
   readonly after?: readonly (string | { readonly id: string })[]
   /**
@@ -170,6 +187,13 @@ export interface AddOptions {
    * What happens if a task with this `id` exists: `add` returns the handle of that task (`'join'`),
    * or rejects with `NodeExists` (`'reject'`). `add` always rejects if that task has another name,
    * input, `requires` or `after`, or if one of its dependencies has been replaced since.
+   *
+   * A dependency that was only deleted is no difference. A task that was added without an `id`, or
+   * by release 0.9 or older, accepts any input. With `dedup`, `'reject'` needs an `id`.
+   *
+   * Of overlapping calls, by key or by `id`, the first to be stored adds the task. That may be a
+   * later call if the earlier one has files or a large input. To keep such calls in order, await
+   * each before the next, or use an ordered group.
    *
    * @defaultValue `'join'`
    */
@@ -215,7 +239,17 @@ export interface DedupOptions {
    *
    * With `replace` and `debounce`, no attempt of an earlier task with the key starts once the new
    * task has been added. No call replaces the task of the keeper's later call with the same mode.
-   * If it is stored after that one, its own task is cancelled instead.
+   * If it is stored after that one, its own task is cancelled instead, unless `throttle` lets it
+   * join.
+   *
+   * With `rerun`, that happens only while the later task still waits for its delay or for another
+   * task. Otherwise both run, the earlier one last. Between keepers or modes, and after a call that
+   * has rejected with `SessionExpired`, the task that is stored last wins.
+   *
+   * With `replace`, the two handlers may overlap, so the older one should obey its `signal`. In any
+   * mode, a handler that has timed out or lost its session may still run: fence off its effects
+   * with `context.token.zxid`. In a rare race, `debounce` and `rerun` cancel a task that has just
+   * started; the new task is still added.
    *
    * @defaultValue `'join'`
    */
@@ -395,6 +429,9 @@ export interface TaskHandle<Out, In = unknown> {
    *
    * A file of more than 64 MiB can only be read while the queue retains the task.
    *
+   * If it has waited for ten seconds because no worker has the task's name, the page logs one
+   * warning, with a similar name if a worker has one. So do a job's `result` and loops.
+   *
    * @throws `TaskFailedError` if the task has failed permanently.
    * @throws `TaskCancelledError` if the task was cancelled.
    * @throws `KeeperError` with `GroupStopped` if the task waits behind a failed task of an ordered
@@ -456,6 +493,9 @@ export interface TaskHandle<Out, In = unknown> {
    * or was cancelled, even if it has been deleted since, the task fails again with
    * `DependencyFailed`, unless it has `onDepFail: 'run'`.
    *
+   * A dependency that has succeeded still counts after it is deleted. A deleted job counts only if
+   * this task has started before.
+   *
    * @returns False if the task is in none of these states, or if it was cancelled and its input is
    * gone. The input is gone if a newer task with its deduplication key replaced it, or if a release
    * before 0.3 cancelled it.
@@ -492,6 +532,9 @@ export interface TaskHandle<Out, In = unknown> {
    * Cancels the task if it is unfinished, waits until its worker has given it up, and removes it.
    * Its id and its deduplication key are then free, and the files that nothing else uses are
    * deleted in the background. This reads all tasks of the queue; concurrent calls share that read.
+   *
+   * The task's handler should not await a call for its own id meanwhile: both wait until the worker
+   * abandons the run, normally after a minute.
    *
    * @returns False if the task did not exist.
    * @throws `KeeperError` with `NotEmpty` if an unfinished task depends on it, and `BadArguments`
@@ -664,6 +707,10 @@ export interface WorkerOptions {
    * and the other run's signal aborts. Both runs have the same `attempt`, `token` and `guard()`, so
    * the handlers must be idempotent.
    *
+   * The second run cannot fail the task or save a checkpoint. If it is at a guest that falls
+   * silent, another idle worker can start a further one. An attempt gets at most three speculative
+   * runs, besides the extra runs of a silent guest's task.
+   *
    * @defaultValue false
    */
   readonly speculative?: boolean
@@ -699,6 +746,9 @@ export interface WorkerOptions {
    * A browser can be online and not reach your server, so set `retry` too. Outside a browser, the
    * worker always counts as online.
    *
+   * While the flag is false, the worker reads it again every few seconds, and calls no handler to
+   * find out.
+   *
    * @defaultValue false
    */
   readonly whileOnline?: boolean
@@ -719,6 +769,9 @@ export interface WorkerOptions {
    * `error` is what the handler threw. From a Web Worker or child process, it is an Error with the
    * same name, message, stack and cause. The worker does not await this function, and only logs a
    * warning if it throws or rejects.
+   *
+   * The task's report may still say `running`. If the tab closes or the disk is full at that
+   * moment, the attempt may not use up a retry. It is not called for a second, speculative run.
    */
   readonly onError?: (error: unknown, attempt: FailedAttempt) => unknown
   /** Closes the worker immediately when it aborts. Running tasks are returned to the queue. */
