@@ -7,7 +7,7 @@
 // also has a reservation and a record in the log, and its reader gets a copy that outlives the
 // stored file. So for each input and its result:
 //
-// - Both open 2 files for writing. By hand needs 2 flushes, and `map` 4.
+// - By hand needs 2 flushes, and `map` 2 strict transactions of IndexedDB.
 // - By hand reads 1 stored file again, and `map` 0 to 2, because it keeps recent files in memory.
 // - `map` makes 2 copies into a new Blob, besides the handler's own.
 // - `map` needs about 7 transactions of the log, in about 4 writes to disk.

@@ -30,7 +30,7 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Reference: Object.values(REFERENCE).flat(),
   Internals: [
     ...['architecture', 'protocol', 'decisions/README', 'testing', 'simulation'].map((name) => `docs/${name}.md`),
-    ...['promises', 'known-bugs', 'dependencies', 'demo'].map((name) => `docs/${name}.md`),
+    ...['dependencies', 'demo'].map((name) => `docs/${name}.md`),
     'CONTRIBUTING.md',
     'SECURITY.md',
   ],

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { titleOf } from './script.ts'
 
-const page = join(import.meta.dirname, '../../docs/known-bugs.md')
+const page = join(import.meta.dirname, 'known-bugs.md')
 const rows = readFileSync(page, 'utf8')
   .split('\n')
   .filter((line) => /^\| Z-/.test(line))
@@ -20,8 +20,7 @@ test('the table has every scenario that names a bug, in the row of that bug', ()
   )
   expect(told.length).toBeGreaterThan(40)
   const missing = told.filter(
-    ({ name, bug }) =>
-      !rows.some((row) => new RegExp(`${bug}\\b`).test(row) && row.includes(`(../test/scenarios/${name})`)),
+    ({ name, bug }) => !rows.some((row) => new RegExp(`${bug}\\b`).test(row) && row.includes(`(${name})`)),
   )
   expect(missing).toEqual([])
 })

@@ -1,4 +1,4 @@
-// Checks docs/promises.md against the tests that exist, and the stages that run them.
+// Checks test/promises.md against the tests that exist, and the stages that run them.
 import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -57,7 +57,7 @@ function isRun(tier: Stage['tier'], [, name = '', title = '']: RegExpMatchArray)
 }
 
 /** The rows of all tables, without their heads. */
-const rows = readFileSync(`${top}docs/promises.md`, 'utf8')
+const rows = readFileSync(`${top}test/promises.md`, 'utf8')
   .split('\n')
   .filter((line) => line.startsWith('|') && !/\| (Tests|---) \|$/.test(line))
   .map((line) => {

@@ -1,7 +1,7 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
 // [--only FAULT,…] [--mutant NAME] [--workload tree|jobs|space] [--engine webkit|firefox]
 // [--deploy] [--service-worker]`
-// A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
+// A black-box test of three browsers and a signaling server under faults: see README.md.
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { type Serving, serve } from '../../browser/serve.ts'
