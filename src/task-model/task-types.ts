@@ -98,7 +98,8 @@ export interface AddOptions {
   readonly meta?: unknown
   /**
    * An integer. Tasks with lower numbers run first, and tasks with equal numbers run in the order
-   * in which they were added. With `group`, the priority only applies within the group.
+   * in which they were added. A task with files is added once they are stored, except in an ordered
+   * group. With `group`, the priority only applies within the group.
    *
    * @defaultValue 0
    */
@@ -213,6 +214,11 @@ export interface AddOptions {
    * false, none of them waits, and neither does the task's start. The copies are still made in the
    * background, and until then the files are lost if their only browser is.
    *
+   * With true, a task can still start before its second copy exists, unless it has `id`, `dedup`,
+   * `after` or `signal`, or is in an ordered group. If it is done first, `add` waits for the copy
+   * of its result instead. A task whose handler has used `alsoCommit` always completes after the
+   * copy of its result, because it cannot run again.
+   *
    * @defaultValue true
    */
   readonly waitForCopy?: boolean
@@ -296,7 +302,7 @@ export type TaskState = 'waiting' | 'delayed' | 'blocked' | 'running' | 'done' |
  * | State | Code | Meaning |
  * | --- | --- | --- |
  * | `waiting` | `no-dispatcher` | No leader is in charge of the queue yet |
- * | | `queue-paused`, `timed-pause` | `queue.pause` was called without, or with, `for` |
+ * | | `queue-paused`, `timed-pause` | `queue.pause` was called without, or with, `for`. The tasks of a paused job also have `queue-paused` |
  * | | `group-stopped` | An earlier task of its group has failed, with `stopOnFailure` |
  * | | `group-order` | It is behind another task of its ordered group |
  * | | `group-held` | Its group has a concurrency of 0 |
@@ -622,7 +628,7 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
    * `NonRetryable`. A device that has completed no item of a job fails none once another device has
    * completed one. Outside a job, a task fails only with the error of its own `load`.
    * @param release - Frees the value when the job has ended or four newer jobs have displaced it,
-   * but never while a handler uses it. A Web Worker that is terminated does not call it.
+   * but never while a handler uses it. A terminated Web Worker or child process does not call it.
    * @throws `KeeperError` with `Timeout` if `load` takes longer than `options.timeout`.
    * @throws `KeeperError` with `BadArguments` for a second call without a key in the same run.
    */
