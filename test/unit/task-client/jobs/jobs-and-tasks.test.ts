@@ -1,8 +1,12 @@
 // A job is stored among the tasks, but users never see it as one.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { checkJobs } from '../../../../src/task-client/jobs/dependents.ts'
 import type { Job, MapOptions } from '../../../../src/task-client/jobs/job-types.ts'
 import { readHead, type StoredHead, writeHead } from '../../../../src/task-model/job-nodes.ts'
+import { readTask } from '../../../../src/task-model/known-tasks.ts'
+import type { QueueContext } from '../../../../src/task-model/queue-context.ts'
 import { bucketOf, QueuePaths } from '../../../../src/task-model/queue-paths.ts'
+import type { TaskRecord } from '../../../../src/task-model/records/task-record.ts'
 import { type FilePage, FileQueueTabs } from '../../tasks/file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -180,4 +184,19 @@ test('a dependent fails with its first job, although its second one is open', as
   expect(await stats()).toMatchObject({ blocked: 1 })
   await tabs.until((after[0] as Job<unknown>).cancel())
   expect(await tabs.errorOf(task.result())).toMatchObject({ message: expect.stringContaining('the job a') })
+})
+
+test('a dependency whose record is damaged does not count as a deleted job', async () => {
+  const job = await add([], { id: 'job' })
+  const plain = await tabs.until(here.queue.add('read', 1, { id: 'plain' }))
+  await tabs.until(here.queue.add('read', 1, { id: 'last', after: [job, plain] }))
+  const { client } = here.tab
+  const paths = new QueuePaths('q')
+  const record = (await tabs.until(readTask(client, paths, 'last')))?.record as TaskRecord
+  const check = () =>
+    tabs.until(checkJobs({ client } as unknown as QueueContext, paths, { ...record, after: ['plain'] }))
+  await tabs.until(client.setData(paths.record('plain'), Uint8Array.of(255)))
+  expect(await check()).toBeNull()
+  await tabs.until(client.delete(paths.record('plain')))
+  expect(await check()).toMatchObject({ name: 'DependencyFailed' })
 })
