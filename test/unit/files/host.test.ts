@@ -159,3 +159,23 @@ it('a file is never deleted while it is being kept, at whatever step', async () 
   expect(collected).toEqual([])
   expect((await other.host.open(kept.ref)).size).toBe(14 * PIECE)
 })
+
+it('an abort does not wait for a blocked store, and the file is removed when the store continues', async () => {
+  const browser = new Browser(tabs)
+  const tab = await browser.tab()
+  const stop = new AbortController()
+  const blocked = Promise.withResolvers<void>()
+  const { draft } = browser.store
+  browser.store.draft = async (id, size) => ({
+    ...(await draft(id, size)),
+    write() {
+      stop.abort()
+      return blocked.promise
+    },
+  })
+  const keeping = upload(tab, new Blob([contentOf(2 * PIECE)]), { signal: stop.signal })
+  await expect(tabs.until(keeping)).rejects.toMatchObject({ code: 'Aborted' })
+  blocked.resolve()
+  await tabs.pass(100)
+  expect(browser.store.files.size).toBe(0)
+})
