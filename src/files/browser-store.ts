@@ -9,21 +9,24 @@ import { databaseStore } from './indexeddb-store.ts'
 import { hasSyncAccess, privateFolder, quotaLeft } from './opfs-folder.ts'
 import { type Place, pairedStore } from './paired-store.ts'
 import { withRecentFiles } from './recent-files.ts'
-import { reserveGuard, reservingDraft } from './reserving-draft.ts'
+import { LOG_GROWTH, reserveGuard, reservingDraft } from './reserving-draft.ts'
 import { COPIED_MAX, type FileStore, idsOf } from './store.ts'
 
 const NAME = 'tabkeeper-files'
 
 const measure = (wanted: number): Promise<number> => freeSpace(wanted, wanted)
 
-/** Chooses where a new file of `size` bytes is written. docs/decisions/0081 gives the reasons. */
-async function placeOf(size: number, logReserve: () => number): Promise<Place> {
+/** Chooses where a file of `size` bytes is written. docs/decisions/0081 gives the reasons. */
+async function placeOf(id: string, size: number, folder: FileStore, logReserve: () => number): Promise<Place> {
   if (!hasSyncAccess()) return 'database'
   // Only Chromium is known not to flush the name of a new file in the OPFS.
   if (!isChromium()) return 'folder'
-  // A reader of a large file needs it in the OPFS, or its Blob would be assembled in memory. The
-  // second copy must leave space for another such file.
-  return size > COPIED_MAX && (await hasRoom(3 * size + logReserve())) ? 'both' : 'database'
+  // Only a large file must be in the OPFS, or a reader's Blob would be assembled in memory.
+  if (size <= COPIED_MAX) return 'database'
+  // The two copies of a new file must leave space for another such file. A resumed file has its
+  // space in the OPFS, and needs at most the other copy.
+  const copies = (await idsOf(folder)).includes(id) ? 1 : 3
+  return (await hasRoom(copies * size + logReserve())) ? 'both' : 'database'
 }
 
 /**
@@ -31,11 +34,12 @@ async function placeOf(size: number, logReserve: () => number): Promise<Place> {
  * All pages and service workers of this browser share it.
  */
 async function storeOf(ensemble: EnsembleId, logReserve: () => number): Promise<FileStore> {
-  const database = databaseStore(`${NAME}/${ensemble}`, quotaLeft, reserveGuard(measure, logReserve))
-  const folder = await privateFolder([NAME, ensemble])
-  return withRecentFiles(
-    folder === null ? database : pairedStore(database, new FolderStore(folder), (size) => placeOf(size, logReserve)),
-  )
+  const admit = reserveGuard(measure, () => LOG_GROWTH + logReserve())
+  const database = databaseStore(`${NAME}/${ensemble}`, quotaLeft, admit)
+  const opened = await privateFolder([NAME, ensemble])
+  if (opened === null) return withRecentFiles(database)
+  const folder = new FolderStore(opened)
+  return withRecentFiles(pairedStore(database, folder, (id, size) => placeOf(id, size, folder, logReserve)))
 }
 
 /**

@@ -27,9 +27,18 @@ const BATCH = 8
 /** The key range of all pieces of a file. In IndexedDB keys, arrays sort after all numbers. */
 const allOf = (id: string): IDBKeyRange => IDBKeyRange.bound([id], [id, []])
 
-/** Returns functions that run transactions on the database. Only `write` creates it. */
+const countPieces = (tx: IDBPTransaction<unknown, string[], IDBTransactionMode>, id: string): Promise<number> =>
+  tx.objectStore('pieces').count(allOf(id))
+
+const rejectNotStored = (error: unknown): Promise<never> => Promise.reject(notStored(error))
+
+/** Runs a transaction that writes. */
+type Write = <T>(requests: Requests<'readwrite', T>) => Promise<T>
+
+/** Returns functions that run transactions on the database. Only `writer` creates it. */
 function connect(name: string) {
   let opened: Promise<IDBPDatabase> | null = null
+  let deletions = 0
   /** Makes the next call reopen the database, after a failure or after it was closed. */
   const openAgain = (): void => {
     opened = null
@@ -46,6 +55,7 @@ function connect(name: string) {
         // A service worker outlives its keeper, and its connection must not block a sign-out.
         blocking(_from, _to, { target }) {
           ;(target as IDBDatabase).close()
+          deletions++
           openAgain()
         },
         terminated: openAgain,
@@ -70,7 +80,19 @@ function connect(name: string) {
     )
   }
   return {
-    write: <T>(requests: Requests<'readwrite', T>): Promise<T> => inTurn(() => run('readwrite', requests)),
+    /**
+     * Resolves with a function that writes until the database is deleted, and then rejects. So a
+     * late write does not recreate the database after a sign-out.
+     */
+    async writer(): Promise<Write> {
+      const before = deletions
+      await retryAborted(open)
+      return (requests) =>
+        inTurn(() => {
+          if (deletions > before) throw new Error('Its database was deleted.')
+          return run('readwrite', requests)
+        })
+    },
     /** Resolves with undefined if there is no database, whose creation would fail on a full disk. */
     ifExists: <Mode extends IDBTransactionMode, T>(mode: Mode, requests: Requests<Mode, T>): Promise<T | undefined> =>
       inTurn(async () => (opened !== null || (await databaseNames()).includes(name) ? run(mode, requests) : undefined)),
@@ -83,14 +105,14 @@ function connect(name: string) {
  * was read only after a garbage collection.
  *
  * `room` returns the free space in bytes. IndexedDB cannot reserve space, so `admit` is awaited
- * before each write, with its bytes, and may refuse it.
+ * before each write, with its bytes and its draft's `reserve`, and may refuse it.
  */
 export function databaseStore(
   name: string,
   room: () => Promise<number>,
-  admit: (bytes: number) => Promise<void> = async () => undefined,
+  admit: (bytes: number, reserve?: number) => Promise<void> = async () => undefined,
 ): FileStore {
-  const { write, ifExists } = connect(name)
+  const { writer, ifExists } = connect(name)
   // A write must have taken its space before the next one is admitted.
   const inTurn = oneAtATime()
 
@@ -127,40 +149,36 @@ export function databaseStore(
     }
   }
 
-  /** Stores a file's entry and some of its pieces atomically, and frees the pieces' memory. */
-  const put = (id: string, entry: FileEntry, pieces: ReadonlyMap<number, Bytes>): Promise<void> =>
-    inTurn(async () => {
-      await admit([...pieces.values()].reduce((sum, { length }) => sum + length, 0))
-      await write((tx) =>
-        Promise.all([
-          tx.objectStore('files').put(entry, id),
-          ...[...pieces].map(([index, { buffer }]) => tx.objectStore('pieces').put(buffer, [id, index])),
-        ]),
-      ).catch((error: unknown) => Promise.reject(notStored(error)))
-      release(...pieces.values())
-    })
-
   return {
     async find(id, purpose): Promise<StoredFile | null> {
-      const entry: FileEntry | undefined = await ifExists('readonly', (tx) => tx.objectStore('files').get(id))
-      if (entry === undefined || entry.digests === null) return null
+      const found = await ifExists('readonly', (tx) =>
+        Promise.all([tx.objectStore('files').get(id) as Promise<FileEntry | undefined>, countPieces(tx, id)]),
+      )
+      const [entry, count = 0] = found ?? []
+      if (entry === undefined || entry.digests === null || count < pieceCount(entry.size)) return null
       const isReadAhead = purpose !== 'lookup' && pieceCount(entry.size) <= BATCH
       return storedFile(id, entry.size, new Uint8Array(entry.digests), isReadAhead).catch((error: unknown) => {
         if (hasCode(error, 'NoNode')) return null
         throw error
       })
     },
-    async draft(id, size): Promise<Draft> {
-      const had = (await ifExists('readonly', (tx) => tx.objectStore('pieces').count(allOf(id)))) ?? 0
+    async draft(id, size, reserve): Promise<Draft> {
+      const had = (await ifExists('readonly', (tx) => countPieces(tx, id))) ?? 0
       const unallocated = Math.max(0, size - had * LIMITS.filePieceBytes)
       // Measuring takes longer than storing a small file, whose only write fails just as safely.
       const missing = pieceCount(size) > BATCH ? unallocated - (await room()) : 0
       if (missing > 0) throw noRoom(missing)
+      const write = await writer().catch(rejectNotStored)
       return batchingDraft({
         isNew: had === 0,
         unallocated,
         read: (index) => piecesOf(id, index, 1),
-        put: (pieces, digests) => put(id, { size, digests }, pieces),
+        put: (pieces, digests) =>
+          inTurn(async () => {
+            const bytes = [...pieces.values()].reduce((sum, { length }) => sum + length, 0)
+            await admit(bytes, reserve)
+            await put(write, id, { size, digests }, pieces).catch(rejectNotStored)
+          }),
       })
     },
     async remove(id) {
@@ -180,6 +198,22 @@ export function databaseStore(
     ids: async () => ((await ifExists('readonly', (tx) => tx.objectStore('files').getAllKeys())) ?? []).map(String),
     room,
   }
+}
+
+/**
+ * Stores a file's entry and some of its pieces atomically, and frees the pieces' memory. Rejects if
+ * the entry completes a file that lacks pieces, because another tab has removed it meanwhile. The
+ * transaction has committed by then, so `find` counts the pieces too.
+ */
+async function put(write: Write, id: string, entry: FileEntry, pieces: ReadonlyMap<number, Bytes>): Promise<void> {
+  const count = await write(async (tx) => {
+    const puts = [...pieces].map(([index, { buffer }]) => tx.objectStore('pieces').put(buffer, [id, index]))
+    const counted = entry.digests === null ? null : countPieces(tx, id)
+    await Promise.all([counted, ...puts, tx.objectStore('files').put(entry, id)])
+    return counted
+  })
+  release(...pieces.values())
+  if (count !== null && count < pieceCount(entry.size)) throw new Error('It was removed while it was written.')
 }
 
 /** Concatenates the pieces, which the caller must not use again. */

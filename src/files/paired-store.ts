@@ -11,11 +11,11 @@ import { type Draft, type FileStore, idsOf } from './store.ts'
  */
 export type Place = 'database' | 'folder' | 'both'
 
-/** `placeOf` chooses the place of a new file by its size in bytes. */
+/** `placeOf` chooses the place of a file. Its `size` is in bytes. */
 export function pairedStore(
   database: FileStore,
   folder: FileStore,
-  placeOf: (size: number) => Promise<Place>,
+  placeOf: (id: string, size: number) => Promise<Place>,
 ): FileStore {
   const stores = [database, folder] as const
   /** The timers that remove the database's copy of a file, by the file's id. */
@@ -33,16 +33,16 @@ export function pairedStore(
   return {
     // STORED(0.9): Chromium has files of every size in the folder.
     find: async (id, purpose) => (await folder.find(id, purpose)) ?? database.find(id, purpose),
-    async draft(id, size) {
-      const place = await placeOf(size)
+    async draft(id, size, reserve) {
+      const place = await placeOf(id, size)
       if (place === 'folder') return folder.draft(id, size)
       if (place === 'both') {
-        const safe = await database.draft(id, size)
+        const safe = await database.draft(id, size, reserve)
         return doubleDraft(safe, await folder.draft(id, size), () => removeCopyLater(id))
       }
       // An earlier attempt may have reserved the file's space in the folder.
       await folder.remove(id).catch(swallow())
-      return database.draft(id, size)
+      return database.draft(id, size, reserve)
     },
     async remove(id) {
       // The folder may refuse while the file is being read, which must not spare the other copy.

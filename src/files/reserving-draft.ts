@@ -6,7 +6,7 @@ import { type Draft, type FileStore, idsOf, noRoom } from './store.ts'
 type FreeSpace = (wanted: number) => Promise<number>
 
 /** Files leave this many bytes besides the logs' reserve, so that tasks can still complete. */
-const LOG_GROWTH = 2_000_000
+export const LOG_GROWTH = 2_000_000
 /** The part of the measured surplus that is used without measuring again. Other tabs write, too. */
 const TRUSTED_SHARE = 0.125
 /** For how many checks a measurement is trusted at most. */
@@ -38,13 +38,27 @@ export function reservingDraft(store: FileStore, freeSpace: FreeSpace, logReserv
   let growing: readonly Draft[] = []
   const promised = (): number => growing.reduce((sum, draft) => sum + (draft.unallocated?.() ?? 0), 0)
   const check = reserveGuard(freeSpace, () => promised() + LOG_GROWTH + logReserve())
+  /** An unfinished file needs room only for the part whose space it has not taken yet. */
+  const resume: FileStore['draft'] = async (id, size, reserve) => {
+    const draft = await store.draft(id, size, reserve)
+    const rest = draft.unallocated?.() ?? 0
+    try {
+      if (rest > 0) await check(rest, reserve)
+      return draft
+    } catch (error) {
+      await draft.close()
+      throw error
+    }
+  }
   return (id, size, reserve) =>
     inTurn(async () => {
-      await check(size, reserve).catch(async (error: unknown) => {
-        // An unfinished draft of this file has its space, or checks the reserve as it grows.
-        if (!(await idsOf(store)).includes(id)) throw error
-      })
-      const draft = await store.draft(id, size)
+      const draft = await check(size, reserve).then(
+        () => store.draft(id, size, reserve),
+        async (error: unknown) => {
+          if (!(await idsOf(store)).includes(id)) throw error
+          return resume(id, size, reserve)
+        },
+      )
       growing = [...growing, draft].filter((one) => one.unallocated?.())
       return draft
     })

@@ -181,3 +181,43 @@ it('the space that an open draft has yet to take is not promised to another one'
   await first.close()
   await expect(draft('b', 5_000_000)).resolves.toMatchObject({ isNew: true })
 })
+
+it('a resumed draft needs room for its missing pieces besides the reserves', async () => {
+  const { database } = newBrowser()
+  const first = await database.draft('a', 3 * PIECE)
+  await first.write(0, contentOf(PIECE))
+  await first.close()
+  // The logs may grow by 2 MB, and the caller leaves 1,000 bytes.
+  let free = 2 * PIECE + 2_000_999
+  const draft = reservingDraft(
+    database,
+    async () => free,
+    () => 0,
+  )
+  await expect(draft('a', 3 * PIECE, 1000)).rejects.toMatchObject({ code: 'QuotaExceeded' })
+  free++
+  await expect(draft('a', 3 * PIECE, 1000)).resolves.toMatchObject({ isNew: false })
+})
+
+it('a file that another tab removes during its draft is not complete', async () => {
+  const { database, worker } = newBrowser()
+  const draft = await database.draft('a', 9 * PIECE)
+  for (let i = 0; i < 9; i++) await draft.write(i, contentOf(PIECE))
+  await worker('database').remove('a')
+  await expect(draft.finish(new Uint8Array(9 * 32))).rejects.toMatchObject({ code: 'StorageFailed' })
+  expect(await database.find('a', 'lookup')).toBeNull()
+  await write(database, 'a', 9 * PIECE)
+  expect((await database.find('a'))?.size).toBe(9 * PIECE)
+})
+
+it.each([0, 1])('a draft does not recreate a database of %i files that a sign-out has deleted', async (files) => {
+  const { name, database } = newBrowser()
+  if (files > 0) await write(database, 'earlier')
+  const finished = await database.draft('a', 10)
+  const closed = await database.draft('b', 10)
+  await closed.write(0, contentOf(10))
+  await deleteDB(name)
+  await expect(fill(finished, 10)).rejects.toMatchObject({ code: 'StorageFailed' })
+  await closed.close()
+  expect(await indexedDB.databases()).not.toContainEqual(expect.objectContaining({ name }))
+})

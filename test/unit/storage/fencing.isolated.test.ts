@@ -1,6 +1,6 @@
 import 'fake-indexeddb/auto'
 import { IDBFactory } from 'fake-indexeddb'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
 import { databaseStore } from '../../../src/files/indexeddb-store.ts'
@@ -112,6 +112,8 @@ it('a fenced owner that gets the journal late does not erase the entries of its 
 })
 
 it('the log and the file store neither overlap transactions nor call commit, which can lock WebKit', async () => {
+  vi.stubGlobal('navigator', { userAgent: 'AppleWebKit/605.1.15' })
+  onTestFinished(() => void vi.unstubAllGlobals())
   const { transaction } = IDBDatabase.prototype
   const commit = vi.spyOn(IDBTransaction.prototype, 'commit')
   const busy = new Set<IDBDatabase>()
@@ -130,7 +132,7 @@ it('the log and the file store neither overlap transactions nor call commit, whi
   await Promise.all([
     log.saveSnapshot(makeZxid(1, 3), null, [new Uint8Array(1), new Uint8Array(1)], makeZxid(1, 3)),
     append(log, 4),
-    ...['a', 'b'].map(async (id) => (await files.draft(id, 1)).write(0, new Uint8Array(1))),
+    ...['a', 'b'].map(async (id) => (await files.draft(id, 0)).finish(new Uint8Array(0))),
     files.list(),
     files.find('a'),
     files.remove('c'),

@@ -1,0 +1,53 @@
+// The store of a page in Chromium, with a folder on disk in place of the origin private file system.
+import 'fake-indexeddb/auto'
+import { mkdtempSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, it, vi } from 'vitest'
+import type { EnsembleId } from '../../../src/base/ids.ts'
+import { browserFiles } from '../../../src/files/browser-store.ts'
+import { COPIED_MAX } from '../../../src/files/store.ts'
+import { serverFolder } from '../../../src/node/gateway/file-folder.ts'
+import { contentOf } from './content.ts'
+
+const top = mkdtempSync(join(tmpdir(), 'tabkeeper-browser-store-'))
+afterAll(() => rm(top, { recursive: true }))
+const folder = serverFolder(top)
+let quota = 0
+const free = async (): Promise<number> => (await folder.files()).reduce((left, { bytes }) => left - bytes, quota)
+
+vi.mock('../../../src/base/engine.ts', () => ({ isChromium: () => true, isWebKit: () => false }))
+vi.mock('../../../src/files/opfs-folder.ts', () => ({
+  hasSyncAccess: () => true,
+  privateFolder: async () => folder,
+  quotaLeft: () => free(),
+}))
+vi.mock('../../../src/storage/room.ts', () => ({
+  freeSpace: () => free(),
+  hasRoom: async (bytes: number) => (await free()) >= bytes,
+}))
+
+const openStore = () => browserFiles('0'.repeat(32) as EnsembleId, undefined, () => 1000).store()
+
+it('a large file keeps its place in the folder when it is resumed', async () => {
+  const id = 'a'.repeat(32)
+  const size = COPIED_MAX + 1
+  const store = await openStore()
+  quota = 3 * size + 1000
+  await (await store.draft(id, size)).close()
+  await (await store.draft(id, size)).close()
+  expect(await folder.files()).toMatchObject([{ name: id }])
+  // Without room for the copy in the database, the file is stored once.
+  quota = 1.5 * size
+  await (await store.draft(id, size)).close()
+  expect(await folder.files()).toEqual([])
+})
+
+it("a file whose space is taken meanwhile leaves the logs' growth and its caller's reserve", async () => {
+  quota = 100_000_000
+  const draft = await (await openStore()).draft('small', 10, 500)
+  await draft.write(0, contentOf(10))
+  quota = 10 + 2_000_000 + 1000 + 499
+  await expect(draft.finish(new Uint8Array(32))).rejects.toMatchObject({ code: 'QuotaExceeded' })
+})
