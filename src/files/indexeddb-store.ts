@@ -24,6 +24,11 @@ type Requests<Mode extends IDBTransactionMode, T> = (tx: IDBPTransaction<unknown
 /** How many pieces one transaction writes or reads. A photo needs a single one. */
 const BATCH = 8
 
+/** How long a transaction may take before it is repeated, in milliseconds. */
+const SILENT_MS = 25_000
+/** The attempts outlast the minute after which Chromium aborts an inactive transaction. */
+const SILENT_ATTEMPTS = 3
+
 /** The key range of all pieces of a file. In IndexedDB keys, arrays sort after all numbers. */
 const allOf = (id: string): IDBKeyRange => IDBKeyRange.bound([id], [id, []])
 
@@ -31,6 +36,29 @@ const countPieces = (tx: IDBPTransaction<unknown, string[], IDBTransactionMode>,
   tx.objectStore('pieces').count(allOf(id))
 
 const rejectNotStored = (error: unknown): Promise<never> => Promise.reject(notStored(error))
+
+/**
+ * Calls the idempotent `act`, and repeats it if it does not settle in time. Its signal then aborts.
+ * A tab that is stopped during a write blocks the database. Chromium aborts some of these writes
+ * after a minute, and their tab then waits in vain when it continues.
+ */
+async function retrySilent<T>(act: (abandoned: AbortSignal) => Promise<T>): Promise<T> {
+  for (let attempt = 0; attempt < SILENT_ATTEMPTS; attempt++) {
+    const abandon = new AbortController()
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const silence = new Promise<null>((resolve) => {
+      timer = setTimeout(resolve, SILENT_MS, null)
+    })
+    const acting = act(abandon.signal).then((value) => ({ value }))
+    const answer = await Promise.race([acting, silence]).finally(() => clearTimeout(timer))
+    if (answer !== null) return answer.value
+    abandon.abort(new Error('The transaction was abandoned.'))
+  }
+  throw new KeeperError(
+    'StorageFailed',
+    'The database of files does not answer. The browser may have stopped another tab during a write. Show or close that tab.',
+  )
+}
 
 /** Runs a transaction that writes. */
 type Write = <T>(requests: Requests<'readwrite', T>) => Promise<T>
@@ -68,15 +96,22 @@ function connect(name: string) {
   const inTurn = oneAtATime()
   const run = async <Mode extends IDBTransactionMode, T>(mode: Mode, requests: Requests<Mode, T>): Promise<T> => {
     const db = await retryAborted(open)
-    return transact(
-      // Every write is strict, because Chromium flushes a large value only in its own transaction.
-      () => db.transaction(['files', 'pieces'], mode, { durability: 'strict' }),
-      (tx) => {
-        const result = requests(tx)
-        // The browser then finishes without this thread, so a stopped tab does not block others.
-        if (!isWebKit()) tx.commit()
-        return result
-      },
+    // Every write is strict, because Chromium flushes a large value only in its own transaction.
+    const begin = () => db.transaction(['files', 'pieces'], mode, { durability: 'strict' })
+    if (isWebKit()) return transact(begin, requests)
+    return retrySilent((abandoned) =>
+      transact(
+        () => {
+          abandoned.throwIfAborted()
+          return begin()
+        },
+        (tx) => {
+          const result = requests(tx)
+          // This makes it less likely that a stopped tab blocks the others.
+          tx.commit()
+          return result
+        },
+      ),
     )
   }
   return {

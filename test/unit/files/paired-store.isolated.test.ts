@@ -221,3 +221,34 @@ it.each([0, 1])('a draft does not recreate a database of %i files that a sign-ou
   await closed.close()
   expect(await indexedDB.databases()).not.toContainEqual(expect.objectContaining({ name }))
 })
+
+/** Makes the next `count` transactions never end, as when a stopped tab blocks the database. */
+function blockTransactions(count: number): void {
+  const { addEventListener } = IDBTransaction.prototype
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  vi.spyOn(IDBTransaction.prototype, 'addEventListener').mockImplementation(function (this: IDBTransaction, ...given) {
+    // The package `idb` gives its listener this name. The simulated database has listeners too.
+    if ((given[1] as () => void).name !== 'complete' || count-- <= 0) addEventListener.apply(this, given)
+  })
+}
+
+it('a write whose transaction never ends is repeated', async () => {
+  const { database } = newBrowser()
+  const draft = await database.draft('a', 10)
+  await draft.write(0, contentOf(10))
+  blockTransactions(1)
+  const finished = draft.finish(new Uint8Array(32))
+  await vi.advanceTimersByTimeAsync(25_000)
+  await finished
+  expect((await database.find('a'))?.size).toBe(10)
+})
+
+it('a call fails with the reason if the database stays blocked, and later calls work', async () => {
+  const { database } = newBrowser()
+  await write(database, 'a')
+  blockTransactions(3)
+  const outcome = idsOf(database).catch((error: unknown) => error)
+  await vi.advanceTimersByTimeAsync(75_000)
+  expect(await outcome).toMatchObject({ code: 'StorageFailed', message: expect.stringContaining('another tab') })
+  expect(await idsOf(database)).toEqual(['a'])
+})
