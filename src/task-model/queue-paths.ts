@@ -75,8 +75,6 @@ function jobBucket(prefix: string, n: number): string {
   return (16 + (index >> 4)).toString(32) + (index & 15).toString(16)
 }
 
-export const isJobBucket = (name: string): boolean => name >= 'g0'
-
 /** Returns the name of the bucket that has this task's record. */
 export function recordBucketOf(id: string): string {
   const range = parseMarkedRange(id)

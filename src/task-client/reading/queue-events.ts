@@ -1,12 +1,10 @@
 import { parentOf } from '../../base/paths.ts'
 import type { Zxid } from '../../base/zxid.ts'
-import { endingOnAbort, unlessAborted } from '../../client/abort.ts'
+import { endingOnAbort } from '../../client/abort.ts'
 import type { WatchNotice } from '../../client/api.ts'
-import { jobsInBuckets } from '../../task-model/job-nodes.ts'
 import { readNode } from '../../task-model/nodes.ts'
 import type { QueueContext } from '../../task-model/queue-context.ts'
 import type { QueuePaths } from '../../task-model/queue-paths.ts'
-import { parseMarkedRange } from '../../task-model/records/item-ids.ts'
 import { headOf } from '../../task-model/records/job-records.ts'
 import { attemptOf, type RecordState, readRecord } from '../../task-model/records/task-record.ts'
 import { displayPart } from '../../task-model/values/value.ts'
@@ -18,8 +16,7 @@ import { Subscription, type WatchCause } from './queue-view.ts'
  * - `waiting`: the task was added, or waits for another attempt.
  * - `progress`: its handler has reported something.
  * - `done`, `failed`, `cancelled`: it has ended.
- * - `collected`: it was deleted. The id may also be that of a job which retention has deleted, if
- *   that had no items, or was stored by 0.9 or older.
+ * - `collected`: it was deleted.
  * - `resync`: changes of any task may have been missed.
  *
  * No change is reported twice. Of several changes in quick succession, those between the first and
@@ -72,21 +69,10 @@ async function* events(
   }
   const onWatching = (cause: WatchCause): unknown => cause === 'gap' && onChange('gap')
   using subscription = new Subscription(context, { roots: [paths.tasks], signal, onChange, onWatching })
-  // A deleted record cannot be read, so the ids of jobs must be known beforehand.
-  const jobs = new Set<string>()
-  const findJobs = async (): Promise<void> => {
-    const found = await unlessAborted(
-      subscription.read(({ client }) => jobsInBuckets(client, paths)),
-      signal,
-    )
-    for (const job of found ?? []) jobs.add(job)
-  }
-  await findJobs()
   for (;;) {
     while (buffer.length === 0) await subscription.next()
     const change = buffer.shift() as WatchNotice | 'gap'
     if (change === 'gap') {
-      await findJobs()
       yield { kind: 'resync' }
       continue
     }
@@ -95,21 +81,15 @@ async function* events(
     if (place.kind !== 'record') continue
     const { id } = place
     if (type === 'NodeDeleted') {
-      const wasTask = emitted.delete(id)
-      if (!jobs.delete(id) || wasTask) yield { kind: 'collected', id }
+      emitted.delete(id)
+      yield { kind: 'collected', id }
       continue
     }
-    // A slow consumer may get here only after the whole job has been deleted.
-    const job = type === 'NodeCreated' ? parseMarkedRange(id)?.job : undefined
-    if (job !== undefined) jobs.add(job)
     const node = await subscription.read(({ client }) => readNode(client, path, signal))
     const record = readRecord(node?.data ?? null)
     // The task was deleted meanwhile, or the session has ended. A later event reports that.
     if (!node || record === null) continue
-    if (headOf(record) !== null) {
-      jobs.add(id)
-      continue
-    }
+    if (headOf(record) !== null) continue
     const known = emitted.get(id)
     const { mzxid } = node.stat
     // `isKnown`: the event has a zxid. ZooKeeper servers before 3.9 send none.

@@ -92,6 +92,7 @@ async function addUnlistedJobs(options: MapOptions): Promise<Job<unknown>[]> {
 const DELETIONS = {
   'job.delete': (jobs: readonly Job<unknown>[]) => tabs.until(Promise.all(jobs.map((job) => job.delete()))),
   'queue.delete': () => tabs.until(here.queue.delete()),
+  retention: () => tabs.until(here.queue.configure({ keep: 0 })).then(() => tabs.pass(60_000, 250)),
 }
 
 test.each(Object.entries(DELETIONS))('events name no empty or old job that %s deletes', async (_, remove) => {
