@@ -6,7 +6,17 @@ import { top } from './contents.ts'
 import { assignTopics, splitKeeperPage, TOPICS } from './topics.ts'
 
 /** The entry points of the package, by the names of their declaration files. */
-const ENTRIES = ['index', 'react', 'stores', 'inspector', 'testing', 'inline-worker', 'node', 'cloudflare']
+const ENTRIES = [
+  'index',
+  'react',
+  'stores',
+  'inspector',
+  'testing',
+  'inline-worker',
+  'service-worker',
+  'node',
+  'cloudflare',
+]
 const importOf = (entry: string): string => (entry === 'index' ? 'tabkeeper' : `tabkeeper/${entry}`)
 
 /**
@@ -59,6 +69,10 @@ export async function writeReference(folder: string, work: string): Promise<void
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const module of project.children ?? []) {
       if (module.name === 'index') assignTopics(module)
+      // This entry point repeats every export of `tabkeeper`, which would bury its own.
+      if (module.name === 'service-worker')
+        for (const repeated of module.children?.filter((one) => one.isReference()) ?? [])
+          project.removeReflection(repeated)
       module.name = importOf(module.name)
     }
   })
