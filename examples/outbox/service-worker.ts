@@ -21,6 +21,12 @@ declare const PRECACHE: { readonly hash: string; readonly files: readonly string
 /** Chromium ends a `sync` event after three minutes. If it has failed, it is repeated later. */
 const SYNC_MS = 170_000
 
+/**
+ * How long a visible page may send the changes alone. The event must not fail just because the page
+ * stays open: Chromium would delay the next change by minutes, and give up after three failures.
+ */
+const PAGE_FIRST_MS = SYNC_MS - 50_000
+
 async function hasVisiblePage(): Promise<boolean> {
   const pages = await self.clients.matchAll({ includeUncontrolled: true })
   return pages.some(
@@ -32,10 +38,9 @@ async function send(user: string): Promise<void> {
   const signal = AbortSignal.timeout(SYNC_MS)
   // A visible page sends the changes itself, and shows the progress of each byte.
   // One look would not do, because a page is missing for a moment while it reloads.
-  for (let looks = 0; looks < 4; looks = (await hasVisiblePage()) ? 0 : looks + 1) {
-    signal.throwIfAborted()
+  const until = Date.now() + PAGE_FIRST_MS
+  for (let looks = 0; looks < 4 && Date.now() < until; looks = (await hasVisiblePage()) ? 0 : looks + 1)
     await new Promise((resolve) => setTimeout(resolve, 700))
-  }
   let keeper: Keeper | undefined
   try {
     keeper = await Keeper.open({ ensemble: ensembleOf(user), create: 'never', host: workerHost(), signal })
