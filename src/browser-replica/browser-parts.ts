@@ -102,8 +102,8 @@ export function browserParts({ tellPage, directPort, signal }: KeeperEnd): Omit<
         demandReadable,
         isUnused,
         ...(acrossBrowsers && { secretTag: linkKey ? await secretTag(linkKey) : null }),
-        // This refuses the logs of an ensemble with a secret, which may have members elsewhere.
-        ...(page.sharesThread && { secretTag: null }),
+        // This refuses the logs of an ensemble that may have members elsewhere.
+        ...(page.sharesThread && { secretTag: null, refusesShared: true }),
         ...(hasSpares && { spareReplica: takeSpare }),
         ...(join === undefined ? {} : { ensemble: join }),
         mustBeStored,

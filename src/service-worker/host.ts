@@ -68,6 +68,8 @@ const host: Host = {
   async start(options, listener) {
     await untilActive(options.signal, (message) => listener.notice({ code: 'Starting', message }))
     const backend = await startMember({ ...options, worker: inThread }, listener).catch((error: unknown) => {
+      if (error instanceof KeeperError && error.code === 'Unsupported' && error.path === 'ensemble')
+        throw unsupported(`This browser shares "${options.ensemble}" with other devices. ${ONE_BROWSER}`, 'ensemble')
       if (!hasCode(error, 'WrongSecret')) throw error
       throw unsupported(`This browser holds "${options.ensemble}" under a secret. ${ONE_BROWSER}`, 'ensemble')
     })
@@ -87,10 +89,10 @@ const host: Host = {
  * the pages of this browser, and runs its replica in the calling thread.
  *
  * The browser may stop the worker at any time, and an open keeper does not prevent that. A stop
- * frees the keeper's locks and requeues its tasks: see {@link AddOptions.maxCrashes}.
+ * frees the keeper's locks and requeues its tasks: see the option `maxCrashes` of `add`.
  *
  * `Keeper.open` rejects with `Unsupported` for the options `signaling`, `secret`, `server`, `worker`
- * and `role: 'client'`, and if this browser holds the ensemble under a secret. In a service worker
- * that replaces another one, it waits for the activation.
+ * and `role: 'client'`, and if a page has opened the ensemble with `signaling` or `secret`. In a
+ * service worker that replaces another one, it waits for the activation.
  */
 export const workerHost = (): KeeperHost => host

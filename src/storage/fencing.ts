@@ -36,6 +36,8 @@ interface Takeover {
   readonly identity: Identity
   /** A hash of the ensemble's secret, which is stored if this is the log's first opening. */
   readonly secretTag: string | null
+  /** True if the ensemble may have members in other browsers. */
+  readonly isShared?: boolean
 }
 
 /**
@@ -53,13 +55,14 @@ const VERSION_FENCE: Fence = {
   end: (tx) => tx.commit(),
 }
 
-export const fenceByVersion: Fencing = (opened, { databases, secretTag }) =>
-  upgraded(databases, opened, (db) => raiseIncarnation(db, secretTag).then(() => VERSION_FENCE))
+export const fenceByVersion: Fencing = (opened, takeover) =>
+  upgraded(takeover.databases, opened, (db) => raiseIncarnation(db, takeover).then(() => VERSION_FENCE))
 
-export const fenceByMark: Fencing = async (opened, { databases, journals, identity, secretTag }) => {
+export const fenceByMark: Fencing = async (opened, takeover) => {
+  const { databases, journals, identity } = takeover
   const mark = async (db: Database): Promise<Fence> => {
     const keyOf = (incarnation: number): ChunkKey => markKey(db, incarnation)
-    return markFence(keyOf(await raiseIncarnation(db, secretTag, keyOf)))
+    return markFence(keyOf(await raiseIncarnation(db, takeover, keyOf)))
   }
   if (await ownersCheckMarks(opened)) {
     const fence = await mark(opened)

@@ -25,6 +25,8 @@ export interface StoredTags {
   readonly tags: ReadonlyMap<EnsembleId, string>
   /** The logs that were read, and have no tag. */
   readonly untagged: readonly LocalIdentity[]
+  /** The ensembles of which a log that was read has `IdentityRecord.isShared`. */
+  readonly shared: ReadonlySet<EnsembleId>
 }
 
 /**
@@ -39,6 +41,7 @@ export async function storedTags(
 ): Promise<StoredTags> {
   const tags = new Map<EnsembleId, string>()
   const untagged: LocalIdentity[] = []
+  const shared = new Set<EnsembleId>()
   const finished = new Set<EnsembleId>()
   for (const one of local) {
     const { ensemble } = one.identity
@@ -46,9 +49,10 @@ export async function storedTags(
     // Skip records that cannot be read, and those that no worker has opened yet.
     const record = await read(one.identity).catch(swallow())
     if (record === undefined || record.incarnation === UNOPENED) continue
+    if (record.isShared) shared.add(ensemble)
     if (record.secretTag === undefined) untagged.push(one)
     else tags.set(ensemble, record.secretTag)
     if (until === 'log' || tags.has(ensemble)) finished.add(ensemble)
   }
-  return { tags, untagged }
+  return { tags, untagged, shared }
 }

@@ -56,6 +56,25 @@ describe('an ensemble that is opened with a secret', () => {
     expect(await code(claim({ secretTag: 'rde' }))).toBe(ensemble)
   })
 
+  it.each([false, true])(
+    'is refused to a worker once it was shared without one (revocable: %s)',
+    async (isRevocable) => {
+      const { claim } = browser()
+      const asWorker = () => claim({ secretTag: null, isLocal: true, refusesShared: true })
+      const older = await claim({ isLocal: true })
+      const { ensemble } = older.recovered
+      expect(await code(asWorker().then(released))).toBe(ensemble)
+      const shared = await claim({ secretTag: null, isLocal: false, isRevocable })
+      for (const end of [() => shared.release(), () => older.release(), () => undefined]) {
+        expect(await code(asWorker())).toBe('Unsupported')
+        await end()
+      }
+      // Pages still open it, with or without signaling servers, and that does not remove the mark.
+      for (const isLocal of [false, true]) expect(await code(claim({ isLocal }).then(released))).toBe(ensemble)
+      expect(await code(asWorker())).toBe('Unsupported')
+    },
+  )
+
   it('belongs to the first secret while older tabs without one still run it', async () => {
     const { claim } = browser()
     const older = [await claim(), await claim(), await claim()]
