@@ -59,8 +59,10 @@ export class RunLease {
   }
 
   /** Answers the dispatcher's request: requeues the task, unless its handler may have started. */
-  wantedBack(): void {
-    if (this.queued.isHandedOver) this.writeMarker()
+  wantedBack(isRetriedInPlace: boolean): void {
+    // The full disk has refused the first attempt's marker. A requeue would write the input again.
+    if (isRetriedInPlace && this.marker === null) this.needsMarker = true
+    if (isRetriedInPlace || this.queued.isHandedOver) this.writeMarker()
     else if (this.marker === null) this.#life.stop('Closing')
   }
 

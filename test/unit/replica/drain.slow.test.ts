@@ -25,6 +25,12 @@ test.each<[string, DrainScene, string]>([
   expect(await new DrainRun(1, scene).live()).toMatchObject({ failure: null, marks })
 })
 
+test('no input is written again for start markers and results that a full disk has refused', async () => {
+  const scene = { ...OUTBOX, tabs: 3, quota: 42.43e6, inputBytes: 8000, outage: 20_000, stubborn: 3 } as const
+  const { failure } = await new DrainRun(60_164, { ...scene, prefetches: true, isQuotaFickle: true }).live()
+  expect(failure).toBeNull()
+})
+
 const RATE = { rate: { limit: 20, per: 1000 } }
 /** Other data has filled the disk, and a snapshot of the queue fits into the reserve. */
 const SMALL = { ...LARGE, leftByApplication: 4e6, inputBytes: 3000 }
