@@ -234,6 +234,20 @@ test('a worker refuses an ensemble that may have members in other browsers', asy
   await expect(worker.evaluate(group)).rejects.toThrow(/Unsupported: openGroup .* in a page/)
 })
 
+test('a worker refuses an ensemble that a page has shared without a secret', async ({ tabs }) => {
+  const [holder, other] = await tabs(2)
+  const worker = await Remote.start(holder, 'service')
+  await other?.evaluate(async (given) => {
+    const signaling = { join: async () => undefined, send: () => undefined, leave: () => undefined }
+    window.keeper = await window.tabkeeper.Keeper.open({ ...given, signaling, secret: null, create: 'always' })
+    await window.keeper.cell('title').set('shared')
+  }, OPTIONS)
+  const reason = /^Unsupported: .*cannot hand over a group's vote/
+  expect(await worker.open()).toMatch(reason)
+  await other?.evaluate(() => window.keeper.close())
+  expect(await worker.open()).toMatch(reason)
+})
+
 test('the service worker of the guide sends what a page has left, and closes its keeper', async ({ tabs }) => {
   const [program = ''] = blocksOf('test/browser/service-worker.spec.ts', 'docs/guides/service-workers.md', 1)
   const [holder] = await tabs(1)
