@@ -87,8 +87,8 @@ export const STAGING_MUTANTS: readonly Mutant[] = [
     'guest-starts-twice',
     'a task that a guest has received is returned',
     'task-worker/run-lease',
-    'if (this.queued.isHandedOver)',
-    'if (false)',
+    '|| this.queued.isHandedOver)',
+    '|| false)',
   ),
   staging(
     'guest-gets-the-returned',
