@@ -35,6 +35,7 @@ export class JobPanel implements RunListener {
    */
   readonly #computing = new Map<number, { readonly run: string; readonly name: number }>()
   #run: Run | null = null
+  #isAbandoned = false
   /** When this page saw the run begin and saw its latest tile, by `performance.now()`. */
   #began: number | null = null
   #latest = 0
@@ -82,11 +83,11 @@ export class JobPanel implements RunListener {
     for (const deadline = Date.now() + 5000; !isThere() && Date.now() < deadline;) await wait(50)
   }
 
-  /** Resolves with the seconds that this run took, or with null if another run replaces it. */
+  /** Resolves with the seconds that this run took, or with null if it is replaced or abandoned. */
   async timeOf(run: string): Promise<number | null> {
     await this.reach(run, 0)
-    while (this.#run?.id === run && !this.complete) await wait(50)
-    return this.#run?.id === run ? this.#seconds() : null
+    while (this.#run?.id === run && !this.complete && !this.#isAbandoned) await wait(50)
+    return this.#run?.id === run && this.complete ? this.#seconds() : null
   }
 
   /** How many tiles this member is computing. */
@@ -97,6 +98,7 @@ export class JobPanel implements RunListener {
   began(run: Run, live: boolean): void {
     if (run.id === this.#run?.id) return
     this.#run = run
+    this.#isAbandoned = false
     this.#began = live ? performance.now() : null
     this.#done.clear()
     setText(this.#stalled, '')
@@ -128,6 +130,10 @@ export class JobPanel implements RunListener {
   stalled(run: Run, reason: string): void {
     if (run.id !== this.#run?.id || this.complete) return
     setText(this.#stalled, `No tiles arrive. The job reports “${reason}”. “Look inside”, below, has the details.`)
+  }
+
+  abandoned(run: Run): void {
+    if (run.id === this.#run?.id) this.#isAbandoned = true
   }
 
   heard(message: Gossip): void {

@@ -36,6 +36,8 @@ export interface RunListener {
   done(run: Run, result: JobResult<Tile>): void
   /** Called repeatedly while no tile arrives, with the reason that the job reports. */
   stalled(run: Run, reason: string): void
+  /** The job was cancelled or deleted, or a tile has failed, so the picture stays incomplete. */
+  abandoned(run: Run): void
 }
 
 /** Starts a run in place of the current one, and returns its id. */
@@ -125,8 +127,10 @@ async function followRun({ run, job }: RunWithJob, listener: RunListener, signal
     listener.done(run, result)
   }
   follow(job, show, signal).catch((error) => {
-    // The run was cancelled or replaced, or the session has ended.
-    if (!(signal.aborted || error instanceof TaskError || error instanceof KeeperError)) throw error
+    const isDeleted = error instanceof KeeperError && error.code === 'NoNode'
+    if (error instanceof TaskError || isDeleted) return listener.abandoned(run)
+    // The run was replaced, or the session has ended.
+    if (!(signal.aborted || error instanceof KeeperError)) throw error
   })
   while (tiles < TILES && !signal.aborted) {
     const before = tiles

@@ -178,6 +178,23 @@ test('a picture that is paused or cancelled in the inspector says why, and shows
   await expect(page.locator('#job-stalled')).toBeHidden()
 })
 
+test('a measurement ends when its job is cancelled in the inspector @slow', async ({ openPage }) => {
+  const page = await openDemo(openPage, '/?samples=1&frames=1')
+  await expect.poll(() => doneOf(page)).toBeGreaterThan(0)
+  await page.locator('.inside > summary').click()
+  await page.getByRole('button', { name: 'Pause' }).click()
+  await expect(page.getByRole('button', { name: 'Resume' })).toBeVisible()
+  await page.locator('#measure').click()
+  await expect(page.locator('#job-stalled')).toContainText('the queue is paused')
+  // The inspector reads only while it is in view, so it may still list the job before this one.
+  await expect(async () => {
+    await page.locator('#inspector').scrollIntoViewIfNeeded()
+    await page.getByRole('button', { name: /^Cancel job/ }).click({ timeout: 2000 })
+    await expect(page.locator('#verdict')).toHaveText('The measurement was interrupted.', { timeout: 5000 })
+  }).toPass()
+  await expect(page.locator('#measure')).toBeEnabled()
+})
+
 test('the first tile is painted before the hidden tabs have loaded', async ({ context, openPage }) => {
   await context.route(/\?member/, () => undefined)
   const page = await openDemo(openPage, '/?samples=1')
