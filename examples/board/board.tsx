@@ -27,7 +27,7 @@ export function Board({ name }: { readonly name: string }) {
   useEffect(() => {
     document.title = shownTitle
   }, [shownTitle])
-  useRemembered(name, keeper === null || titleStatus.isPending ? null : shownTitle, error !== null)
+  useRemembered(name, keeper === null || titleStatus.isPending ? null : shownTitle, error)
   useEffect(() => {
     window.onbeforeunload = titleStatus.isSaving && state !== 'connected' ? (event) => event.preventDefault() : null
   }, [titleStatus.isSaving, state])

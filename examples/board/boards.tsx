@@ -1,7 +1,7 @@
 // The name in the address selects the board, so each tab keeps its own across a reload. Tabkeeper
 // remembers each board's secret, and this file remembers which boards there are.
 import { useEffect } from 'react'
-import { Keeper } from 'tabkeeper'
+import { Keeper, KeeperError } from 'tabkeeper'
 import { namesBelow, read, remove, useStored, write } from './stored.ts'
 import { unsentPrefix } from './unsent.ts'
 import { useAction } from './use-action.ts'
@@ -48,17 +48,18 @@ export function chooseBoard(): string | null {
 }
 
 /** Keeps the board's entry up to date. `title` is null while it is loading. */
-export function useRemembered(name: string, title: string | null, hasFailed: boolean): void {
+export function useRemembered(name: string, title: string | null, error: Error | null): void {
+  const isBadLink = error instanceof KeeperError && ['BadArguments', 'WrongSecret'].includes(error.code)
   useEffect(() => {
-    // A link that has never worked leaves no entry.
-    if (hasFailed && knownBoards().get(name) === null) forget(name)
+    // A link that has never worked leaves no entry. After other errors, a reload needs the name.
+    if (isBadLink && knownBoards().get(name) === null) forget(name)
     if (title === null) return
     write(KEY, [...knownBoards().set(name, title)])
     const markUsed = () => write(LAST_USED, name)
     markUsed()
     addEventListener('focus', markUsed)
     return () => removeEventListener('focus', markUsed)
-  }, [name, title, hasFailed])
+  }, [name, title, isBadLink])
 }
 
 export function Boards({ current }: { readonly current: string | null }) {

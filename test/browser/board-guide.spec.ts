@@ -193,6 +193,18 @@ test('the example is shared by a link, and has people, locks, tasks and several 
   })
 })
 
+test('a new board whose worker fails to start opens after a reload', async ({ applications, browsers }) => {
+  const [ann] = (await browsers(1)) as [Page]
+  await ann.addInitScript(`if (!sessionStorage.isRepaired) Worker = class {
+    constructor() { throw new Error('no worker') }
+  }`)
+  await ann.goto(`${applications}/examples/board/`)
+  await expect(ann.getByRole('alert')).toContainText('Reload this page')
+  await ann.evaluate('sessionStorage.isRepaired = true')
+  await ann.reload()
+  await addCard(ann, 'To do', 'Draw a logo')
+})
+
 for (const { outage, tag } of [
   { outage: 0, tag: [] },
   { outage: 15_000, tag: ['@slow'] },
