@@ -1,6 +1,7 @@
 // Shows how far the work is, and the time left.
 import { useEffect, useEffectEvent, useState } from 'react'
-import { useTasks } from 'tabkeeper/react'
+import { useKeeper, useTasks } from 'tabkeeper/react'
+import { useLoaded } from './loaded.ts'
 import { closingAdvice, count, type Sample, type Situation, type Totals, timeLeft } from './status.ts'
 import { useTool } from './tool.ts'
 
@@ -12,7 +13,11 @@ export function Progress({ totals, here, isPaused }: { totals: Totals; here: Sit
   const { total, open, done, failed } = totals
   // A volunteer is not trusted to declare a file damaged, so such a task waits for a member.
   const { tasks } = useTasks(open > 0 && !here.isAnyWorking ? name : null, { state: ['waiting', 'running'] })
-  const needsMember = tasks.length > 0 && tasks.every(({ reasonCode }) => reasonCode === 'worker-unfit')
+  const isRefused = tasks.length > 0 && tasks.every(({ reasonCode }) => reasonCode === 'worker-unfit')
+  // A member's worker can refuse a task too, so check that a volunteer was invited at all.
+  const keeper = useKeeper()
+  const links = useLoaded(isRefused ? name : null, async () => keeper?.guestLinks())
+  const needsMember = isRefused && links?.some(({ queue }) => queue === name)
   function outlook() {
     if (isPaused) return <p>Paused on all devices.</p>
     if (!needsMember) return <TimeLeft open={open} ended={done + failed} />
