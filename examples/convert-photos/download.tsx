@@ -8,6 +8,7 @@ import { saveAs } from '../common/save.ts'
 import { count } from '../common/status.ts'
 import { converted, pathOf, retry, withNames } from './album.ts'
 import type { Current } from './replaced.ts'
+import { withoutReplaced } from './replacements.ts'
 
 declare const showSaveFilePicker: ((options: { suggestedName: string }) => Promise<FileSystemFileHandle>) | undefined
 
@@ -39,20 +40,25 @@ export function Download({ album, isPaused }: { album: readonly Current[]; isPau
       clearTimeout(timer)
       timer = setTimeout(() => setStalled(true), STALLED_AFTER)
     }
-    async function* entries() {
-      report()
-      for (const selection of await withNames(album)) {
+    async function* photosOf(named: readonly Current[]) {
+      for (const selection of named) {
         try {
-          for await (const { index, value } of untilPaused(selection, stop.signal, paused)) {
-            const name = takeName(pathOf(selection, index), names)
-            report()
-            yield { name, input: value }
-          }
+          for await (const { index, value } of untilPaused(selection, stop.signal, paused))
+            yield { id: selection.id, index, path: pathOf(selection, index), value }
         } catch (error) {
           // A loop that does not wait throws this after the last photo that it can reach.
           if (!(error instanceof KeeperError && error.code === 'Unreachable')) throw error
           isIncomplete = true
         }
+      }
+    }
+    async function* entries() {
+      report()
+      const named = await withNames(album)
+      for await (const { path, value } of withoutReplaced(named, photosOf(named))) {
+        const name = takeName(path, names)
+        report()
+        yield { name, input: value }
       }
     }
     try {

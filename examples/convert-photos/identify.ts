@@ -2,18 +2,19 @@
 // would not do: an edit may keep the size, and a phone gives a photo a new date at each choice.
 import { formatOf } from '../common/images.ts'
 import type { Chosen } from '../common/picker.tsx'
-import type { Entry } from './album.ts'
+import type { Entry } from './replacements.ts'
 
-interface Identified {
+export interface Identified {
   readonly photos: Entry[]
   readonly others: Entry[]
   /** The file of each entry, by the entry as a string. */
   readonly files: Map<string, File>
 }
 
-export async function identify(chosen: readonly Chosen[]): Promise<Identified> {
+export async function identify(chosen: readonly Chosen[], signal: AbortSignal): Promise<Identified> {
   const found: Identified = { photos: [], others: [], files: new Map() }
   for (const { path, file } of chosen) {
+    signal.throwIfAborted()
     // A photo that cannot be read is added too, so that its job names it as a failure.
     const hash = (await isPhoto(file)) ? await hashOf(file).catch(() => `unreadable ${path}`) : undefined
     const entry: Entry = hash ? [path, file.size, hash] : [path, file.size]

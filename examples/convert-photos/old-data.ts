@@ -1,5 +1,6 @@
 // STORED(0.7): reads what that release of this tool has stored. A new application needs none of it.
-import type { Entry, Listed, Selection, Settings } from './album.ts'
+import type { Listed, Selection, Settings } from './album.ts'
+import type { Entry } from './replacements.ts'
 
 /** Its jobs have no `meta`. Each selection has a node below this one, and a job if it has photos. */
 export const OLD_LIST = '/album'

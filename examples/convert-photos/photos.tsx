@@ -1,5 +1,5 @@
 // The page of a member: it converts photos, and shows the same album as the user's other devices.
-import { useCallback, useEffect, useState } from 'react'
+import { useCallback, useEffect, useRef, useState } from 'react'
 import { type Keeper, TaskCancelledError } from 'tabkeeper'
 import { useValue, useWorker } from 'tabkeeper/react'
 import { Action } from '../common/action.tsx'
@@ -11,6 +11,7 @@ import { count, totalsOf } from '../common/status.ts'
 import { useTool } from '../common/tool.ts'
 import { addFiles, clear, DEFAULT_SETTINGS, openJobs, pathOf, QUEUE, retry } from './album.ts'
 import { Download } from './download.tsx'
+import { identify } from './identify.ts'
 import type { Current } from './replaced.ts'
 import { type Savings, savingsText, useSavings } from './savings.ts'
 import { SettingsFields } from './settings.tsx'
@@ -24,6 +25,13 @@ const SAMPLE = Object.fromEntries(
 )
 
 type OnSavings = (key: string, savings: Savings) => void
+
+function mayReplace(paths: readonly string[]): boolean {
+  const names = paths.length > 5 ? [...paths.slice(0, 5), '…'] : paths
+  return confirm(
+    `The album has ${count(paths.length, 'photo')} with the same name as a new one:\n${names.join('\n')}\n\nPress OK to replace the old with the new, or Cancel to keep both.`,
+  )
+}
 
 export function Photos({ keeper }: { keeper: Keeper }) {
   const { startWorker, slots } = useTool()
@@ -51,25 +59,38 @@ export function Photos({ keeper }: { keeper: Keeper }) {
   const isAdding = adding > 0
   const [note, setNote] = useState('')
   if (album.length === 0 && note !== '') setNote('')
+  // Reading a large folder takes a while, during which the user may pause or clear the album.
+  const latest = useRef({ album, current, isPaused })
+  useEffect(() => {
+    latest.current = { album, current, isPaused }
+  })
+  const cleared = useRef(new AbortController())
   async function add(chosen: readonly Chosen[]) {
+    const { signal } = cleared.current
     setNote('')
     setAdding((n) => n + 1)
     try {
-      const { known, replacing } = await addFiles(keeper, album, chosen, { settings, isPaused })
+      const found = await identify(chosen, signal)
+      const options = { settings, latest: () => latest.current, mayReplace, signal }
+      const { known, replacing } = await addFiles(keeper, found, options)
       const notes = [
-        replacing > 0 && `Replaced ${count(replacing, 'photo')} of the same name.`,
+        replacing > 0 && `Added replacements for ${count(replacing, 'photo')} of the same name.`,
         known > 0 && `The album already listed ${count(known, 'file')} of these.`,
       ]
       setNote(notes.filter(Boolean).join(' '))
     } catch (error) {
       // The user has cleared the album meanwhile.
-      if (!(error instanceof TaskCancelledError)) throw error
+      if (!(signal.aborted || error instanceof TaskCancelledError)) throw error
     } finally {
       setAdding((n) => n - 1)
     }
   }
-  const confirmClear = async () =>
-    confirm('Delete this album on all devices? Your original files are not changed.') && clear(keeper, jobs, album)
+  async function confirmClear() {
+    if (!confirm('Delete this album on all devices? Your original files are not changed.')) return
+    cleared.current.abort()
+    cleared.current = new AbortController()
+    await clear(keeper, jobs, album)
+  }
 
   if ((isPending || stored.isPending) && !error) return <p>Loading your album…</p>
   return (

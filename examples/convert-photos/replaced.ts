@@ -1,7 +1,8 @@
-// A photo replaces an earlier one with the same path. A job cannot drop an item, so the earlier
-// photo stays in its job, and the page leaves it out of all lists, counts and downloads.
+// A job cannot drop an item, so a replaced photo stays in its job, and the page leaves it out of
+// all lists, counts and downloads.
 import type { ItemFailure, JobProgress } from 'tabkeeper'
 import type { Listed, Selection } from './album.ts'
+import { convertedReplacements } from './replacements.ts'
 
 /** A selection whose `total`, `progress` and `failures` count no replaced photo. */
 export interface Current extends Selection {
@@ -11,14 +12,16 @@ export interface Current extends Selection {
   readonly failures: readonly ItemFailure[]
 }
 
-/** Returns the indexes of the replaced photos, by the key of their selection. */
-export function replacedIn(album: readonly Selection[]): Map<string, Set<number>> {
-  const later = new Set<string>()
-  const replaced = new Map<string, Set<number>>()
-  for (const { key, shared } of album.toReversed()) {
-    const paths = shared?.photos.map(([path]) => path) ?? []
-    replaced.set(key, new Set(paths.flatMap((path, index) => (later.has(path) ? index : []))))
-    for (const path of paths) later.add(path)
+/** Returns the indexes of the replaced photos, by the id of their selection. */
+export function replacedIn(
+  album: readonly Selection[],
+  failuresOf: (listed: Listed) => readonly ItemFailure[],
+): Map<string, Set<number>> {
+  const replaced = new Map(album.map(({ id }) => [id, new Set<number>()]))
+  for (const { shared, listed } of album) {
+    if (!shared?.replaces || !listed) continue
+    for (const { id, index } of convertedReplacements(shared.replaces, listed.progress, failuresOf(listed)))
+      replaced.get(id)?.add(index)
   }
   return replaced
 }

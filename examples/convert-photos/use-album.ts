@@ -29,11 +29,12 @@ export function useAlbum() {
   ]
   const named = album.flatMap(({ key, shared }) => (shared ? key : [])).join()
   // biome-ignore lint/correctness/useExhaustiveDependencies: Progress changes the album, but no name.
-  const { skipped, replaced } = useMemo(() => ({ skipped: skippedIn(album), replaced: replacedIn(album) }), [named])
+  const skipped = useMemo(() => skippedIn(album), [named])
   const failures = useAllFailures(jobs)
+  const replaced = replacedIn(album, failures)
   const current = album.flatMap((selection) => {
-    const { key, listed } = selection
-    const one = listed && currentOf(selection, listed, replaced.get(key) ?? new Set(), failures(listed))
+    const { id, listed } = selection
+    const one = listed && currentOf(selection, listed, replaced.get(id)!, failures(listed))
     return one?.total ? one : []
   })
   return { album, current, jobs, skipped, isPending: isPending || old.isPending, error: error ?? old.error }

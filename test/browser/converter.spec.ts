@@ -149,8 +149,11 @@ test('the photo converter replaces edited and repaired photos, and knows the oth
 
   await save('b.jpg', 21)
   await save('d.jpg', 40)
+  page.once('dialog', (dialog) => void dialog.accept())
   await choose()
-  await expect(page.getByText('Replaced 2 photos of the same name. The album already listed 2 files')).toBeVisible()
+  await expect(
+    page.getByText('replacements for 2 photos of the same name. The album already listed 2 files'),
+  ).toBeVisible()
   await expect(status).toContainText('4 of 4 photos converted.')
   await expect(page.locator('details')).toHaveCount(0)
   await expect(page.locator('#savings')).toContainText('in 4 photos')
@@ -159,14 +162,87 @@ test('the photo converter replaces edited and repaired photos, and knows the oth
   expect(await widths()).toEqual({ 'a.webp': 10, 'album/b.webp': 21, 'album/c.webp': 30, 'album/d.webp': 40 })
 
   await save('b.jpg', 20)
+  page.once('dialog', (dialog) => void dialog.accept())
   await choose()
-  await expect(page.getByText('Replaced 1 photo')).toBeVisible()
+  await expect(page.getByText('replacements for 1 photo')).toBeVisible()
   await expect(page.locator('figcaption')).toContainText(['a.jpg', 'c.jpg', 'd.jpg', 'b.jpg'])
   expect(await widths()).toEqual({ 'a.webp': 10, 'album/b.webp': 20, 'album/c.webp': 30, 'album/d.webp': 40 })
   page.once('dialog', (dialog) => void dialog.accept())
   await press(page, 'Clear')
   await expect(page.getByText('Your converted photos appear here')).toBeVisible()
   await expect(page.getByText('already listed')).toHaveCount(0)
+})
+
+test('the photo converter keeps a photo until its replacement is converted, and keeps both on request', async ({
+  applications,
+  openPage,
+}) => {
+  const page = await openPage(`${applications}/examples/convert-photos/`)
+  const status = page.getByRole('status')
+  const input = page.getByLabel('Choose photos')
+  await input.setInputFiles(await photo('a.jpg', 1, 10))
+  await expect(status).toContainText('1 of 1 photos converted.')
+  page.once('dialog', (dialog) => void dialog.accept())
+  await input.setInputFiles({ name: 'a.jpg', mimeType: 'image/jpeg', buffer: Buffer.from('truncated') })
+  await expect(status).toContainText('1 of 2 photos converted, 1 failed.')
+  await expect(page.locator('figcaption')).toHaveCount(1)
+  expect([...(await downloadWhole(page)).keys()]).toEqual(['a.webp'])
+
+  // A download that starts before the replacement is converted has only the new photo.
+  await page.getByLabel('Convert on this device').uncheck()
+  await expect(page.getByRole('list', { name: 'Devices' })).toContainText('paused')
+  page.once('dialog', (dialog) => void dialog.accept())
+  await input.setInputFiles(await photo('a.jpg', 1, 20))
+  await expect(status).toContainText(/1 of 3 .* so you can reload/)
+  const download = downloadWhole(page)
+  await expect(page.getByText('Saving: 0 photos so far')).toBeVisible()
+  await page.getByLabel('Convert on this device').check()
+  const files = await download
+  expect([...files.keys()]).toEqual(['a.webp'])
+  expect(await sharp(files.get('a.webp')).metadata()).toMatchObject({ width: 52 })
+  await expect(status).toContainText('1 of 1 photos converted.')
+
+  page.once('dialog', (dialog) => void dialog.dismiss())
+  await input.setInputFiles(await photo('a.jpg', 1, 30))
+  await expect(status).toContainText('2 of 2 photos converted.')
+  await page.reload()
+  await expect(status).toContainText('2 of 2 photos converted.')
+  expect([...(await downloadWhole(page)).keys()]).toEqual(['a.webp', 'a (2).webp'])
+})
+
+test('the photo converter obeys Pause and Clear while it reads files', async ({ applications, openPage }) => {
+  const page = await openPage(`${applications}/examples/convert-photos/`)
+  const status = page.getByRole('status')
+  const input = page.getByLabel('Choose photos')
+  await page.getByLabel('Convert on this device').uncheck()
+  await expect(page.getByRole('list', { name: 'Devices' })).toContainText('paused')
+  await input.setInputFiles(await photo('a.jpg'))
+  await expect(status).toContainText(/0 of 1 .* so you can reload/)
+  await page.evaluate(`File.prototype.arrayBuffer = async function () {
+    await window.reading?.promise
+    return Blob.prototype.arrayBuffer.call(this)
+  }; undefined`)
+  async function whileReading(name: string, act: () => Promise<void>) {
+    await page.evaluate('window.reading = Promise.withResolvers(); undefined')
+    await input.setInputFiles(await photo(name))
+    await expect(page.getByText('Reading and storing your files')).toBeVisible()
+    await act()
+    await page.evaluate('window.reading.resolve()')
+    await expect(page.getByText('Reading and storing your files')).toHaveCount(0)
+  }
+
+  await whileReading('b.jpg', async () => {
+    await press(page, 'Pause')
+    await expect(status).toContainText('Paused on all devices')
+  })
+  await expect(status).toContainText('0 of 2 photos converted.Paused on all devices')
+  await whileReading('c.jpg', async () => {
+    page.once('dialog', (dialog) => void dialog.accept())
+    await press(page, 'Clear')
+    await expect(page.getByText('Your converted photos appear here')).toBeVisible()
+  })
+  await expect(page.getByText('Your converted photos appear here')).toBeVisible()
+  await expect(page.getByRole('alert')).toHaveCount(0)
 })
 
 test('the photo converter says how to finish a photo that its volunteer cannot convert', async ({
@@ -307,6 +383,8 @@ test('the photo converter shows, retries, extends and clears an album of 0.7', a
     mimeType: 'text/plain',
     buffer: Buffer.from('text'),
   }))
+  // That release stored no hashes, so the page asks before it replaces its photos.
+  page.once('dialog', (dialog) => void dialog.accept())
   await page.getByLabel('Choose photos').setInputFiles([first, await photo('b.jpg'), await photo('c.jpg'), ...others])
   await expect(page.locator('#savings')).toContainText('in 3 photos')
   await expect(page.locator('summary')).toHaveText(/^201 files skipped/)
