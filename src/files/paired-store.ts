@@ -38,7 +38,11 @@ export function pairedStore(
       if (place === 'folder') return folder.draft(id, size)
       if (place === 'both') {
         const safe = await database.draft(id, size, reserve)
-        return doubleDraft(safe, await folder.draft(id, size), () => removeCopyLater(id))
+        const inFolder = await folder.draft(id, size)
+        const namedAt = performance.now() + NAMED_AFTER_MS
+        const isDurable = async (): Promise<boolean> =>
+          performance.now() >= namedAt && (await folder.find(id, 'lookup')) !== null
+        return doubleDraft(safe, inFolder, isDurable, () => removeCopyLater(id))
       }
       // An earlier attempt may have reserved the file's space in the folder.
       await folder.remove(id).catch(swallow())
@@ -64,8 +68,13 @@ export function pairedStore(
   }
 }
 
-/** Writes every piece to both drafts. */
-function doubleDraft(inDatabase: Draft, inFolder: Draft, onFinished: () => void): Draft {
+/** Writes every piece to both drafts. `isDurable` is true once the folder's file suffices. */
+function doubleDraft(
+  inDatabase: Draft,
+  inFolder: Draft,
+  isDurable: () => Promise<boolean>,
+  onFinished: () => void,
+): Draft {
   const { isNew, unallocated } = inDatabase
   return {
     isNew,
@@ -82,7 +91,10 @@ function doubleDraft(inDatabase: Draft, inFolder: Draft, onFinished: () => void)
     async finish(digests) {
       // The folder comes first, so that no reader gets the copy that will be removed.
       await inFolder.finish(digests)
-      await inDatabase.finish(digests)
+      // The timer of another worker may just have removed the copy of a file that took so long.
+      await inDatabase.finish(digests).catch(async (error: unknown) => {
+        if (!(await isDurable())) throw error
+      })
       onFinished()
     },
     close: async () => void (await Promise.all([inFolder.close(), inDatabase.close()])),

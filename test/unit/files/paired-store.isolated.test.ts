@@ -252,3 +252,17 @@ it('a call fails with the reason if the database stays blocked, and later calls 
   expect(await outcome).toMatchObject({ code: 'StorageFailed', message: expect.stringContaining('another tab') })
   expect(await idsOf(database)).toEqual(['a'])
 })
+
+it("a slow file is complete although maintenance has removed the database's copy just before its end", async () => {
+  const { worker, database } = newBrowser()
+  const size = 40 * PIECE
+  const bytes = contentOf(size)
+  const store = worker('both')
+  const draft = await store.draft('slow', size)
+  for (let i = 0; i < pieceCount(size); i++) await draft.write(i, bytes.slice(...pieceSpan(size, i)))
+  vi.spyOn(performance, 'now').mockReturnValue(performance.now() + NAMED_AFTER_MS)
+  await database.remove('slow')
+  await draft.finish(await digestsOf(bytes))
+  await draft.close()
+  expect((await store.find('slow'))?.size).toBe(size)
+})
