@@ -60,7 +60,8 @@ export class RunLease {
 
   /** Answers the dispatcher's request: requeues the task, unless its handler may have started. */
   wantedBack(isRetriedInPlace: boolean): void {
-    // The full disk has refused the first attempt's marker. A requeue would write the input again.
+    // A task that is retried in place has started, so the full disk must have refused its marker.
+    // A requeue would write the input again.
     if (isRetriedInPlace && this.marker === null) this.needsMarker = true
     if (isRetriedInPlace || this.queued.isHandedOver) this.writeMarker()
     else if (this.marker === null) this.#life.stop('Closing')
