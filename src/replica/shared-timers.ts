@@ -7,12 +7,14 @@ const BEAT_MS: number = TIMES.heartbeat
 interface SharedTimer {
   readonly ms: number
   readonly tick: () => void
+  /** When the second tick is due. No beat before that fires the timer. */
+  secondAt: number
   firedAt: number
 }
 
 /**
  * Coalesces a worker's timers, so that it wakes once for all of them, and pauses them during a lull.
- * A timer's first tick is on time. Its second tick may be off by up to BEAT_MS, because it is
+ * A timer's first tick is on time. Its second tick may be up to BEAT_MS late, because it is
  * aligned with the shared interval, the *beat*.
  */
 export class SharedTimers implements Required<Pick<Platform, 'every' | 'pauseTimers'>> {
@@ -29,10 +31,11 @@ export class SharedTimers implements Required<Pick<Platform, 'every' | 'pauseTim
 
   readonly every = (ms: number, tick: () => void): (() => void) => {
     if (ms % BEAT_MS !== 0) return this.#clock.every(ms, tick)
-    const timer: SharedTimer = { ms, tick, firedAt: 0 }
+    const timer: SharedTimer = { ms, tick, secondAt: 0, firedAt: 0 }
     const stopOwn = this.#clock.every(ms, () => {
       stopOwn()
       timer.firedAt = this.#clock.now()
+      timer.secondAt = timer.firedAt + ms
       this.#timers.add(timer)
       if (this.#stopBeat === null) this.#schedule(BEAT_MS)
       tick()
@@ -68,6 +71,7 @@ export class SharedTimers implements Required<Pick<Platform, 'every' | 'pauseTim
     const now = this.#clock.now()
     this.#beatAt = now
     for (const timer of this.#timers) {
+      if (now < timer.secondAt) continue
       if (timer.ms > BEAT_MS && now - timer.firedAt < timer.ms - BEAT_MS / 2) continue
       timer.firedAt = now
       timer.tick()

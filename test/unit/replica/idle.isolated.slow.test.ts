@@ -201,7 +201,7 @@ test("a worker's slow timers wake together, never early, and not after they were
   vi.advanceTimersByTime(3200)
   for (const stop of stops) stop()
   expect(vi.getTimerCount()).toBe(0)
-  expect(often).toEqual([250, 750, 1000, 1250, 1500, 1750, 2000, 2250, 2500, 2750, 3000, 3250])
+  expect(often).toEqual([250, 500, 750, 1000, 1250, 1500, 1750, 2000, 2250, 2500, 2750, 3000, 3250])
   expect(seldom).toEqual([1070, 2250, 3250])
   expect(quick).toEqual([970, 1870, 2770])
 })
