@@ -1,7 +1,7 @@
 // Tracks the ephemeral nodes by which a session may exclude others, such as those of its locks. A
 // write of a session that ended with such a node must not continue in the next session.
 //
-// These exclude nobody: locks that were released or are only requested, some of several permits, a
+// These are not counted: locks that were released or are only requested, some of several permits, a
 // pending `take`, a place in a double barrier, task workers, jobs, files, members and services with
 // a random id, cells, counters and leases.
 import { ERROR_CODES } from '../base/errors.ts'

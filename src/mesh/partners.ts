@@ -4,7 +4,7 @@
  * A voter needs links to all voters. An observer (a member without a vote) needs one to the member
  * that it follows, and one to a spare that it could follow instead. It also needs one to the
  * leader, if the leader has capacity for all observers or has asked for this one. While an observer
- * follows nobody, it tries all voters in turn, and other observers ever more slowly. If there are
+ * has no parent, it tries all voters in turn, and other observers ever more slowly. If there are
  * more observers than the leader can serve, it begins with relays: observers that serve others.
  */
 import type { ReplicaId } from '../base/ids.ts'
