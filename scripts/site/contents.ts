@@ -13,10 +13,10 @@ export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top),
 /** The reference, by subject. */
 export const REFERENCE: Readonly<Record<string, readonly string[]>> = {
   General: reference('concepts', 'limits', 'errors', 'cli'),
-  Work: reference('jobs', 'tasks', 'retries', 'full-disk-retries', 'files', 'schedules', 'engines', 'outbox', 'guests'),
+  Work: reference('jobs', 'tasks', 'retries', 'files', 'guests'),
   Coordination: reference('recipes', 'channels', 'web-locks', 'tabs'),
-  Devices: reference('devices', 'offline', 'node-devices', 'thin-clients', 'gateways'),
-  'In your application': reference('frameworks', 'react', 'testing', 'inspector'),
+  Devices: reference('devices', 'offline', 'node-devices', 'gateways'),
+  'In your application': reference('frameworks', 'testing'),
   'In production': [...reference('hosting', 'security', 'disasters'), 'docs/benchmarks.md', 'CHANGELOG.md'],
 }
 
@@ -29,8 +29,9 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   ],
   Reference: Object.values(REFERENCE).flat(),
   Internals: [
-    ...['architecture', 'protocol', 'decisions/README', 'testing', 'simulation'].map((name) => `docs/${name}.md`),
-    ...['dependencies', 'demo'].map((name) => `docs/${name}.md`),
+    ...['architecture', 'protocol', 'decisions/README', 'testing', 'dependencies'].map((name) => `docs/${name}.md`),
+    'test/simulation/README.md',
+    'demo/README.md',
     'CONTRIBUTING.md',
     'SECURITY.md',
   ],

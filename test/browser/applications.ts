@@ -26,10 +26,7 @@ const reactGuide: Plugin = {
   resolveId: (id) => (id.startsWith('virtual:react-guide') ? id.replace('virtual:', top) : null),
   load(id) {
     if (!id.startsWith(`${top}react-guide`)) return null
-    const codes = [
-      ...blocksOf('test/browser/react-guide.spec.ts', 'docs/guides/react.md', 1),
-      ...blocksOf('test/browser/react-guide.spec.ts', 'docs/reference/react.md', 4),
-    ]
+    const codes = blocksOf('test/browser/react-guide.spec.ts', 'docs/guides/react.md', 5)
     const example = /(\d+)\.tsx$/.exec(id)?.[1]
     if (example !== undefined) return codes[Number(example) - 1]
     const imports = codes.map((_, i) => `() => import('virtual:react-guide-${i + 1}.tsx')`)

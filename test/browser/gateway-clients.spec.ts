@@ -11,7 +11,7 @@ import { expect, test } from './fixtures.ts'
 import { open } from './in-page.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
-const [example = ''] = blocksOf('test/browser/gateway-clients.spec.ts', 'docs/reference/thin-clients.md', 1)
+const [example = ''] = blocksOf('test/browser/gateway-clients.spec.ts', 'docs/reference/gateways.md', 1)
 
 test('the link for a client leads to a gateway, which serves it when no member is open', async ({ tabs }) => {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-clients-'))

@@ -123,7 +123,7 @@ test('it shows that a job is paused', async ({ context }) => {
 })
 
 test('the example of the guide shows it, and closes it', async ({ context }) => {
-  const [example] = blocksOf('test/browser/inspector.spec.ts', 'docs/reference/inspector.md', 1)
+  const [example] = blocksOf('test/browser/inspector.spec.ts', 'docs/reference/testing.md', 1)
   const imports = { tabkeeper: '/src/index.ts', 'tabkeeper/inspector': '/src/inspector/index.ts' }
   const page = await openWith(
     context,

@@ -1,7 +1,7 @@
 import { test } from './applications.ts'
 import { expect, type Page } from './fixtures.ts'
 
-/** `example`: its number in docs/guides/react.md and then docs/reference/react.md, from 1. */
+/** `example`: its number in docs/guides/react.md, from 1. */
 const open = async (openPage: (path: string) => Promise<Page>, origin: string, example: number): Promise<Page> =>
   openPage(`${origin}/test/browser/pages/react-guide.html?example=${example}`)
 

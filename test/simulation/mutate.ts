@@ -11,7 +11,7 @@ const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
 const tsx = import.meta.resolve('tsx')
 
 /**
- * The mutants that the exhaustive search of the small world must notice (docs/simulation.md), each
+ * The mutants that the exhaustive search of the small world must notice (README.md), each
  * with the options that the search needs for it.
  */
 const SMALL_WORLD_MUTANTS: Readonly<Record<string, readonly string[]>> = {

@@ -1,4 +1,4 @@
-/** A broken invariant. Its name follows the list in docs/simulation.md. */
+/** A broken invariant. Its name follows the list in test/simulation/README.md. */
 export class Violation extends Error {
   override readonly name = 'Violation'
   readonly invariant: string

@@ -94,12 +94,12 @@ test('every file that a document names exists', () => {
   expect(missing).toEqual([])
 })
 
-test('every rule that the simulator checks is in the table of docs/simulation.md', () => {
+test('every rule that the simulator checks is in the table of test/simulation/README.md', () => {
   const rules = below('test/simulation', '.ts').flatMap((path) =>
     [...read(path).matchAll(/'([CFIKLT]\d{1,2})'/g)].map(([, rule = '']) => rule),
   )
   expect(new Set(rules).size).toBeGreaterThan(40)
-  const named = read('docs/simulation.md')
+  const named = read('test/simulation/README.md')
     .split('\n')
     .flatMap((line) => /^\| ([A-Z]\d[^|]*) \|/.exec(line)?.[1] ?? [])
     .flatMap((cell) => {

@@ -89,7 +89,7 @@ async function inAClone(start: string, folder: string): Promise<void> {
   // Links to the packages that are here save minutes. Where they cannot be made, npm fetches them.
   await run('cp', ['-al', 'node_modules', folder], top).catch(() => undefined)
   const [examples = ''] = blocksOf(TEST, 'examples/README.md', 1)
-  const [buildDemo = ''] = blocksOf(TEST, 'docs/demo.md', 1)
+  const [buildDemo = ''] = blocksOf(TEST, 'demo/README.md', 1)
   const demo = new Shell(start, folder)
   try {
     const address = await demo.prints(/The demo is at (\S+)/)

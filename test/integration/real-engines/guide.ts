@@ -7,10 +7,7 @@ import { chromiumArgs, findWholeChromium } from '../../browser/chromium.ts'
 import { blocksOf } from '../../fixtures/documents.ts'
 import { tinyModel } from './tiny-model.ts'
 
-const BLOCKS = [
-  ...blocksOf('test/integration/real-engines/guide.ts', 'docs/guides/engines.md', 2),
-  ...blocksOf('test/integration/real-engines/guide.ts', 'docs/reference/engines.md', 2),
-]
+const BLOCKS = blocksOf('test/integration/real-engines/guide.ts', 'docs/guides/engines.md', 4)
 const NAMES = ['embed', 'jobs', 'loading', 'gpu']
 const MODEL = tinyModel(4)
 
