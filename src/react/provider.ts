@@ -27,6 +27,8 @@ interface ProviderProps {
   /**
    * If true, the provider and its hooks throw their errors during rendering, so that the nearest
    * error boundary shows them. Otherwise each hook returns its error in the field `error`.
+   * The provider throws the error of opening, so put a boundary above it. Resetting a boundary
+   * retries.
    *
    * @defaultValue false
    */
@@ -39,7 +41,8 @@ interface ProviderProps {
  * - The options of `Keeper.open`. The provider opens the keeper, and closes it when it unmounts.
  * - An `invitation` and the options of `Keeper.join`. The provider opens and closes the keeper too.
  * - The name of a `group`, and the other options of `Keeper.openGroup`. After `changeSecret` in any
- *   tab of this browser, the provider and its hooks continue with the new keeper.
+ *   tab of this browser, the provider and its hooks continue with the new keeper. On a removed
+ *   device, the `error` is `WrongSecret`.
  * - A `keeper` that the application has opened, and must close itself.
  */
 export type KeeperProviderProps = ProviderProps &
@@ -129,8 +132,15 @@ function openerOf(key: string, { invitation, group, ...options }: Options, lates
 /**
  * Opens a keeper for the components below it, and closes the keeper when it unmounts. StrictMode
  * and hot reloads do not open a second keeper, and providers with equal options share one within a
- * page. When the options change, a new keeper is opened. In server-side rendering, it renders its
- * children and opens nothing. After `Keeper.forget` in any tab, its hooks return their initial state.
+ * page. In server-side rendering, it renders its children and opens nothing. With `offline`, hooks
+ * show this browser's data without waiting for a quorum.
+ *
+ * When the options change, a new keeper is opened. A new function is no change, but a new object
+ * with methods is, so define a custom `signaling` object outside the component.
+ *
+ * After `Keeper.forget` in any tab, its hooks return their initial state, and `useKeeperState` has
+ * the state `closed` and the notice `Removed`. The provider does not reopen, because that would
+ * create the ensemble again. Unmount it while you show your sign-in page.
  */
 export function KeeperProvider(props: KeeperProviderProps): ReactElement {
   const { children, throwOnError = false, keeper, ...others } = props

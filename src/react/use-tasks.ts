@@ -9,8 +9,9 @@ import { sharedSources, useFollowed } from './use-source.ts'
  * Returns the tasks of a queue, whichever pages have added them or run them. Each has its state
  * with the reason, its progress and its log. `query` filters by state, name and group, as in
  * `queue.tasks`; its `limit` is 100 by default. With `order: 'added'` the oldest tasks come first.
- * The hook scans the queue once in each session, and then follows its changes. While `queue` is
- * null, it stays pending.
+ * The hook scans the queue once in each session, and then follows its changes. Like the other hooks
+ * for tasks and jobs, it shares the page's index of the queue, and reads nothing while nothing
+ * changes. While `queue` is null, it stays pending.
  */
 export function useTasks<M extends TaskMap<M> = AnyTasks>(
   queue: string | TaskQueue<M> | null,

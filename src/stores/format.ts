@@ -9,7 +9,8 @@ const FORMATS: readonly unknown[] = ['json', 'text', 'bytes']
 /** The options of stores and hooks that read or write the data of nodes. */
 export interface FormatOptions<F extends Format = Format> {
   /**
-   * The format of the value. All pages must use the same one.
+   * The format of the value. All pages must use the same one. JSON refuses a Date, NaN and
+   * Infinity: store `date.getTime()`, or use a cell.
    *
    * @defaultValue `'json'`
    */

@@ -8,7 +8,10 @@ import { type KeeperOrPromise, type Store, storeOf } from './store.ts'
 
 /** The progress and the results of a job. */
 export interface JobStatus<Out> extends Standing {
-  /** The number of items in each state. Null until it is loaded, or if there is no such job. */
+  /**
+   * The number of items in each state. Null until it is loaded, or if there is no such job. The job
+   * has ended when `open` is 0. Test that before `paused`, which stays true until `resume()`.
+   */
   readonly progress: JobProgress | null
   /** The results so far, each at the index of its input. */
   readonly results: readonly (Out | undefined)[]

@@ -4,7 +4,8 @@ import { type Follower, type Source, SourceMap, type Standing, sourceOf } from '
 
 /**
  * An open keeper, or the promise from `Keeper.open`. A store is pending until that promise
- * resolves, and has its error if it rejects. A store never closes its keeper.
+ * resolves, and has its error if it rejects. A store never closes its keeper, and never moves to
+ * another one: create new stores for the keeper that `changeSecret` returns.
  */
 export type KeeperOrPromise = Keeper | PromiseLike<Keeper>
 
