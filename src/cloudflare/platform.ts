@@ -3,6 +3,21 @@
 
 /**
  * The bindings of the Worker. Its settings are environment variables, such as `TABKEEPER_ORIGIN`.
+ *
+ * It takes the variables of `tabkeeper signal` for origins, the token, ICE and limits. Without
+ * `TABKEEPER_ORIGIN` (a list with commas) and `TABKEEPER_TOKEN`, anyone can connect, and an empty
+ * value is an error. Each ensemble name has its own Durable Object, so limits apply to each name.
+ * These defaults differ from the command's:
+ *
+ * - `TABKEEPER_KEEP_BYTES`: 128 MiB
+ * - `TABKEEPER_KEEP_BYTES_PER_ENSEMBLE`: 32 MiB
+ * - `TABKEEPER_CONNECTIONS_MAX`: 1000
+ * - `TABKEEPER_CONNECTIONS_PER_ADDRESS`: 200
+ * - `TABKEEPER_FOUNDING_TOPICS_MAX`: 1000 secrets for one name
+ * - `TABKEEPER_CONNECTIONS_PER_MINUTE`: 600 from one address across all names, counted by each
+ *   instance of the Worker
+ *
+ * A changed `TABKEEPER_KEEP_DAYS` reaches a dormant object at its next visit or expiry.
  */
 export interface WorkerEnvironment {
   /** The Durable Object namespace of the class `Ensemble`. */

@@ -1,4 +1,7 @@
 // Finds out which STUN and TURN servers have failed a WebRTC connection.
+//
+// In a browser without the event `icecandidateerror`, every failure looks like a server that does
+// not answer.
 
 /**
  * A server that has yielded no candidate after this many milliseconds counts as silent. The

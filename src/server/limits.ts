@@ -12,6 +12,8 @@ export interface SignalLimits {
   /**
    * The most connections in total.
    *
+   * A page uses one, the leader two, and a relayed link two more.
+   *
    * @defaultValue 10000
    */
   readonly connectionsMax?: number
@@ -53,6 +55,8 @@ export interface SignalLimits {
   /**
    * The most bytes per second that one page may write to a stored log or read from it.
    *
+   * A connection to a log is also closed if 4 MiB of its replies are unread.
+   *
    * @defaultValue 4 MiB
    */
   readonly logBytesPerSecond?: number
@@ -76,6 +80,8 @@ export interface SignalLimits {
   readonly subscribersPerTopic?: number
   /**
    * The most bytes that all stored logs may use together.
+   *
+   * Unlike `keepBytesPerEnsemble`, it allows no excess for snapshots or votes.
    *
    * @defaultValue 10 GiB
    */

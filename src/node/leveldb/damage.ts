@@ -1,6 +1,8 @@
 // When LevelDB opens a folder, it silently skips damaged records in its write-ahead log, and then
 // deletes that log. classic-level has no option to prevent this, so this file checks the log before
 // LevelDB sees it.
+//
+// Damage in LevelDB's other files is detected by the checksums of our records.
 import { copyFile, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { swallow } from '../../base/debug.ts'

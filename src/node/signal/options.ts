@@ -74,6 +74,9 @@ export interface SignalOptions extends SignalLimits {
    * hour, so its credentials must last longer. If it throws or takes over 2 s, that is logged, and
    * the page asks again after a minute.
    *
+   * Percent-encode fixed credentials in a URL: `turn:USER:PASSWORD@HOST`. The flag `--ice` also
+   * takes a provider's response as JSON.
+   *
    * @defaultValue none
    */
   readonly ice?:
@@ -107,6 +110,9 @@ export interface SignalOptions extends SignalLimits {
    * a PostgreSQL URL. If the directory has other entries, or other users can read it, new records
    * go into its subfolder `tabkeeper-founded`.
    *
+   * Different kinds of stores can share a directory, except that these records and a replica cannot
+   * both use one that was empty.
+   *
    * @defaultValue nothing is recorded, unless `keep` is set
    */
   readonly data?: string
@@ -120,6 +126,22 @@ export interface SignalOptions extends SignalLimits {
    * must be initialized once, with `tabkeeper init` or `firstStart`. If the directory has other
    * entries then, or other users can read it, the store goes into its subfolder `tabkeeper-kept`.
    *
+   * To add this option to a server that has `data`, pass both, and `firstStart` once.
+   *
+   * With PostgreSQL, the URL must name one host, and the data is in one table, `tabkeeper`:
+   *
+   * - Initializing needs `GRANT USAGE, CREATE ON SCHEMA public`. A server needs only `SELECT`,
+   *   `INSERT`, `UPDATE` and `DELETE` on the table.
+   * - For TLS, add `?sslmode=verify-full`, and `&sslrootcert=FILE` for a provider's own CA.
+   *   `sslrootcert=system` verifies with Node's authorities. Unlike in `psql`, `prefer`, `require`
+   *   and `verify-ca` also mean `verify-full`, unless you add `uselibpqcompat=true`. `no-verify`
+   *   encrypts without a check.
+   * - Each process uses up to six connections to the primary, and a statement may take 10 s.
+   *   Without pages or health requests, it only looks for expired data once a day, which reads an
+   *   estimated 40 MB a month for 2,000 logs.
+   * - Limits on connections and rates apply to each process. Processes exchange their usage every
+   *   2 s, and in between can together exceed `keepBytes` or an owner's quota.
+   *
    * @defaultValue no logs are stored
    */
   readonly keep?: string
@@ -128,6 +150,8 @@ export interface SignalOptions extends SignalLimits {
    * the other processes. Several processes need it if `keep` leads to a pooler in transaction mode.
    *
    * Without it, a process listens on a pooled connection, whose other users get its notifications.
+   *
+   * A process warns at its start if `NOTIFY` does not arrive.
    *
    * @defaultValue the URL in `keep`
    */
@@ -150,6 +174,9 @@ export interface SignalOptions extends SignalLimits {
   /**
    * Receives a message when the store fails or recovers, and at most once a minute for each limit
    * that is reached.
+   *
+   * Refusals for the quota of an ensemble or an owner are only counted, in `/health` and
+   * `/metrics`.
    *
    * @defaultValue writes the message to stderr, with a timestamp
    */
