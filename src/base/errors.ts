@@ -209,6 +209,9 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
 
 /**
  * The error that this library's calls throw or reject with. Check its `code` to see what happened.
+ *
+ * If the replica's worker has thrown the error, `cause` has the stack from there. Include it in a
+ * bug report.
  */
 export class KeeperError extends Error {
   /** Always `KeeperError`. */
@@ -240,6 +243,9 @@ export class KeeperError extends Error {
   /**
    * True if the same call may succeed later. If `outcome` is `unknown`, check whether the write was
    * applied before you retry, or it may be applied twice.
+   *
+   * These codes are retryable: `ConnectionLoss`, `OperationTimeout`, `ThrottledOp` and
+   * `TooManySessions`.
    */
   get retryable(): boolean {
     return RETRYABLE.has(this.code)

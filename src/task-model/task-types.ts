@@ -16,6 +16,9 @@ import type { OnDepFail, TaskFailure } from './records/task-record.ts'
  * - A property that is undefined is left out.
  * - Of the browser's own objects, only File and Blob can be sent. An ImageData arrives as a plain
  *   object, and a FileList as an array.
+ *
+ * A value that JSON can represent is stored as JSON, so an object that occurs twice in it is stored
+ * twice.
  */
 // biome-ignore lint/suspicious/noExplicitAny: a handler may take `shared` for what the author knows it to be
 export interface TaskType<In = unknown, Out = unknown, Shared = any> {
@@ -68,12 +71,14 @@ export type TasksOf<H> = {
 // biome-ignore lint/suspicious/noExplicitAny: a handler may take its input for what the author knows it to be
 export type AnyTasks = Readonly<Record<string, TaskType<any, any>>>
 
-/** The options of {@link TaskQueue.add}. */
+/** The options of {@link TaskQueue.add}, which refuses an unknown one with `BadArguments`. */
 export interface AddOptions {
   /**
    * The task's id: any well-formed string of 1 to 255 characters, such as a file's name. If a task
    * with this id exists, nothing is added, and a call that differs from that task's is refused: see
    * `onDuplicate`.
+   *
+   * Ids are compared exactly, without Unicode normalization.
    *
    * An id is stored unchanged if it has up to 128 ASCII letters, digits or `._:@-`, and starts with
    * a letter, a digit or `_`. Any other is stored as a readable part and a hash. Reports, lists,
@@ -92,8 +97,8 @@ export interface AddOptions {
    * like an input. A call that joins an existing task, by `id` or by `dedup`, does not change it.
    * More than 4,096 bytes are refused with `TooLarge`, and a file with `BadArguments`.
    *
-   * A task that replaces another has its own, and each task of a schedule has that of the
-   * schedule's `options`.
+   * It is never compared, so it may have a timestamp. A task that replaces another has its own, and
+   * each task of a schedule has that of the schedule's `options`.
    */
   readonly meta?: unknown
   /**
@@ -133,6 +138,9 @@ export interface AddOptions {
    *
    * A browser stops a service worker routinely, so the stops of a keeper with `workerHost` are
    * counted separately. A task survives 30 times as many of them: 90 by default, and none with 0.
+   *
+   * The `reason` in the task's report counts these stops. From the second one on, the task is
+   * requeued with a delay of a second.
    *
    * @defaultValue 3
    */
@@ -192,6 +200,9 @@ export interface AddOptions {
    * A dependency that was only deleted is no difference. A task that was added without an `id`, or
    * by release 0.9 or older, accepts any input. With `dedup`, `'reject'` needs an `id`.
    *
+   * The error's `path` says where the call differs. All other options stay those of the first call.
+   * `addAll` treats each entry like that, and still adds the others.
+   *
    * Of overlapping calls, by key or by `id`, the first to be stored adds the task. That may be a
    * later call if the earlier one has files or a large input. To keep such calls in order, await
    * each before the next, or use an ordered group.
@@ -218,6 +229,9 @@ export interface AddOptions {
    * `after` or `signal`, or is in an ordered group. If it is done first, `add` waits for the copy
    * of its result instead. A task whose handler has used `alsoCommit` always completes after the
    * copy of its result, because it cannot run again.
+   *
+   * These copies are sent at the lowest priority, and a job's progress and loop never wait for
+   * them. Tabs of one browser share their store, and so count as one copy.
    *
    * @defaultValue true
    */
@@ -247,6 +261,10 @@ export interface DedupOptions {
    * task has been added. No call replaces the task of the keeper's later call with the same mode.
    * If it is stored after that one, its own task is cancelled instead, unless `throttle` lets it
    * join.
+   *
+   * `debounce` counts from when a task is stored, and replacing a task takes a few round trips. If
+   * that exceeds `delay`, earlier tasks of a burst run too, before the last one. On a slow link,
+   * choose a longer `delay`, or also debounce the calls in your page.
    *
    * With `rerun`, that happens only while the later task still waits for its delay or for another
    * task. Otherwise both run, the earlier one last. Between keepers or modes, and after a call that
@@ -473,6 +491,9 @@ export interface TaskHandle<Out, In = unknown> {
   /**
    * Resolves with the task's state and the reason for it, and with its progress, log and failures.
    *
+   * In an ordered group, the page reads the whole queue once for this, and then only its changes.
+   * It keeps a summary of each task until five seconds after the last call or watch.
+   *
    * @example
    * ```ts
    * const task = await keeper.queue('mail').add('send', 'hello')
@@ -582,7 +603,8 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
   /**
    * The task's stored id: see {@link AddOptions.id}. It is the same for all attempts, so other
    * systems can use it as an idempotency key. A handler in a guest (a page that was invited only to
-   * run tasks) gets a hash of it instead, which is the same in every run at every guest.
+   * run tasks) gets a non-cryptographic hash of it instead, which is the same in every run at every
+   * guest.
    */
   readonly id: string
   /** The number of this attempt, from 0. */
@@ -597,7 +619,12 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
    * the task's report. At a guest it is always `'guest'`.
    */
   readonly worker: string
-  /** Aborts with a {@link RunEndedError} once this run can no longer complete the task. */
+  /**
+   * Aborts with a {@link RunEndedError} once this run can no longer complete the task.
+   *
+   * It also aborts when the run has ended. A handler in the page that ignores it keeps its slot for
+   * a minute, and the console names its task.
+   */
   readonly signal: AbortSignal
   /**
    * A fencing token for systems outside the ensemble. `token.zxid` grows with each attempt of this
@@ -621,6 +648,10 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
    * and handler in a page's worker, a Web Worker or a guest, and later items get the same value.
    * Outside a job, the value lasts as long as the worker. The wait does not count towards the
    * task's `timeout`, but it does count towards that of a guest's link.
+   *
+   * A worker keeps the values of four jobs. If more have ready tasks, it prefers those that it has
+   * loaded to others of the same priority. So that no job starves, it switches after 5 s, and then
+   * at intervals that double, up to two minutes.
    *
    * @param load - Creates the value. If it throws, `setup` rejects. If the handler passes that
    * error on, the task returns to the queue without using a retry, and the worker loads again after
@@ -713,6 +744,10 @@ export interface WorkerOptions {
    * and the other run's signal aborts. Both runs have the same `attempt`, `token` and `guard()`, so
    * the handlers must be idempotent.
    *
+   * The second run starts once the first has taken 1.5 times as long as the idle worker would need.
+   * There is none for a task with `dedup`, while the queue has limits on concurrency, rate or
+   * groups, or at a client of ZooKeeper servers.
+   *
    * The second run cannot fail the task or save a checkpoint. If it is at a guest that falls
    * silent, another idle worker can start a further one. An attempt gets at most three speculative
    * runs, besides the extra runs of a silent guest's task.
@@ -747,10 +782,14 @@ export interface WorkerOptions {
   /**
    * Takes no tasks while the browser is offline (`navigator.onLine`). Running tasks continue. If an
    * attempt fails and the browser was offline at any time during it, the task returns to the queue
-   * without using a retry or waiting for a backoff. An error that forbids retries still fails it.
+   * without using a retry or waiting for a backoff. An error that forbids retries still fails it,
+   * and `RetryAfter` keeps its delay.
    *
    * A browser can be online and not reach your server, so set `retry` too. Outside a browser, the
    * worker always counts as online.
+   *
+   * Some VPNs keep the flag false although requests work. To serve such users, leave this option
+   * out, and rely on the retries.
    *
    * While the flag is false, the worker reads it again every few seconds, and calls no handler to
    * find out.
@@ -761,7 +800,8 @@ export interface WorkerOptions {
   /**
    * Holds a screen wake lock while the worker has tasks or sends their results, and for 5 s after
    * that, so that a phone does not lock and suspend the page. A hidden page loses the lock, and
-   * takes it again when it is shown. If the browser refuses it, the work continues without it.
+   * takes it again when it is shown. If the browser refuses it, the work continues without it,
+   * and the next tap tries again.
    *
    * @defaultValue false
    */
@@ -775,6 +815,10 @@ export interface WorkerOptions {
    * `error` is what the handler threw. From a Web Worker or child process, it is an Error with the
    * same name, message, stack and cause. The worker does not await this function, and only logs a
    * warning if it throws or rejects.
+   *
+   * It is not called for a guest's error either, or for what the dispatcher decides:
+   * `WorkerCrashed`, `Expired`, `DependencyFailed`, or the timeout of a handler that blocks its
+   * page. `queue.deadLetters()` lists the failed tasks.
    *
    * The task's report may still say `running`. If the tab closes or the disk is full at that
    * moment, the attempt may not use up a retry. It is not called for a second, speculative run.

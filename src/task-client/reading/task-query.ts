@@ -31,7 +31,12 @@ export interface TaskQuery {
    * @defaultValue no limit
    */
   readonly limit?: number
-  /** Aborts the listing, which then throws `Aborted`. */
+  /**
+   * Aborts the listing, which then throws `Aborted`.
+   *
+   * That keeps a part of the list from being mistaken for the whole. The endless `queue.watchTasks`
+   * ends without an error instead.
+   */
   readonly signal?: AbortSignal
 }
 

@@ -13,6 +13,22 @@ import { decodeRecord, encodeRecord, type TaskRecord } from './task-record.ts'
  *   counted from it, by default from now. If it is in the past, a cron schedule begins now, and a
  *   new interval schedule treats the times since then as missed.
  *
+ * The fields of `cron` are minute, hour, day of the month, month, and day of the week, where 0 and
+ * 7 are Sunday. Besides lists, ranges, steps and names, they accept `L` (the last day), `15W` (the
+ * weekday nearest to the 15th) and `FRI#2` (the second Friday). If both day fields are set, a day
+ * needs to match only one of them. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` also
+ * work. For a single run, `cron` can be a date such as `2099-02-01T09:00`. An ambiguous date is
+ * refused with `BadArguments`.
+ *
+ * When daylight saving time begins or ends, an expression with fixed hours runs once for each of
+ * its local times, and a skipped time runs right after the jump. An expression for every hour, such
+ * as `0,30 * * * *`, follows elapsed time.
+ *
+ * Schedules follow the dispatcher's clock, or with the option `server` that of the leading server,
+ * so a wrong clock on another page does no harm. Correcting a clock that was behind repeats
+ * nothing, and applies `missed` to the jump. A clock that was far ahead blocks nothing, but after
+ * its correction, earlier times can run a second time.
+ *
  * A schedule stores a *mark*, the latest time that it has served. At first that is its creation,
  * except for an interval with a `start`. It continues after the mark, which never decreases until
  * `unschedule`. While the dispatcher's clock is behind the mark, the schedule follows that clock
