@@ -2,7 +2,17 @@
 // an inspector is first shown.
 import { type Keeper, KeeperError, type ReplicaId } from '../index.ts'
 
-/** The tabs of the inspector. */
+/**
+ * The tabs of the inspector.
+ *
+ * - `members`: who leads, who votes and who is away, and this page's `keeper.inspect()`. A page
+ *   without a replica cannot list the members.
+ * - `queues`: counts by state, the progress of jobs, and each task with its input or result, its
+ *   log and its errors.
+ * - `nodes`: the tree.
+ * - `notices`: the page's latest notices, including earlier ones. While the inspector is open, it
+ *   adds changes of the session's state and of the leader.
+ */
 export type InspectorView = 'members' | 'queues' | 'nodes' | 'notices'
 
 /** The options of {@link showInspector}. */
@@ -59,6 +69,11 @@ function check(element: Element, keeper: Keeper, options: InspectorOptions): voi
  *
  * The inspector uses a shadow root, so its styles and those of the page do not affect each other.
  * It reads only the data that it shows, and nothing while it is not visible.
+ *
+ * It fills its element's width, and follows the page's `color-scheme`. Override its colours with
+ * `--tabkeeper-ground`, `--tabkeeper-ink` and `--tabkeeper-accent`. It needs no exception from a
+ * Content-Security-Policy or Trusted Types. Without a session, it warns that its data is stale. If
+ * you replace the keeper, close the inspector and show a new one.
  *
  * A queue of up to 1,000 tasks is listed oldest first, and a larger one 25 tasks at a time, in no
  * particular order. A job's tasks are listed by their items, and the counts leave out the task that

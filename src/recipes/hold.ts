@@ -46,7 +46,7 @@ export class LockLostError extends Error {
  * When the `signal` of a {@link Hold} aborts after the connection is lost.
  *
  * - `suspended`: as soon as the connection is interrupted.
- * - `lost`: only when the session has ended.
+ * - `lost`: only when the session has ended. Another page may have the lock by then.
  *
  * Without a policy, a hold survives a short interruption, such as a change of the ensemble's
  * leader. Its signal aborts five to seven tenths of a session timeout after the last contact, before

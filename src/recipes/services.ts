@@ -119,7 +119,8 @@ export class Services extends Opaque {
    * them through `get`. They cannot call methods of its class or of nested objects; a console
    * warning lists those.
    *
-   * @throws `KeeperError` with `BadArguments` if JSON cannot represent the payload, or `Aborted`.
+   * @throws `KeeperError` with `BadArguments` if JSON cannot represent the payload, as with a Date,
+   * or `Aborted`.
    */
   async offer(
     service: string,
@@ -164,6 +165,8 @@ export class Services extends Opaque {
    * if the page is gone or its reply may be lost; call `get` again to find another instance. If a
    * call is still pending one second after its signal has aborted, it rejects with the signal's
    * reason. Calls have no other time limit.
+   *
+   * The function has the offered object as `this`. Its error keeps properties such as `code`.
    *
    * @throws `KeeperError` with `Timeout` or `Aborted` while waiting for an offer.
    */

@@ -1,5 +1,11 @@
 // Decides which writes a replica admits when its disk is nearly full.
 //
+// The reserve is 4 MB, and for each tab 150 bytes per node and 1,000 more per node of a task queue.
+// Files leave 2 MB more. Locks, workers, running tasks and writes that add at most 512 bytes to a
+// node may use it, down to 1.5 MB and the 150 bytes per node. Opening, reading and deleting need
+// only the space of their own write. A checkpoint or a requeue writes the task's input again, and
+// an overwrite its whole value.
+//
 // A transaction that begins with a deletion and adds at most 512 bytes per node on average, such as
 // the split of a batch, needs the reserve, or up to 1.5 MB less while the tree is below about 1 MB.
 //

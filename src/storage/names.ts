@@ -1,3 +1,13 @@
+// Everything that the library stores in a browser has a name that begins with `tabkeeper`:
+//
+// - IndexedDB: `tabkeeper/…` for the logs, `tabkeeper-browser` with the secrets of groups, and
+//   `tabkeeper-files/…` for the files of tasks.
+// - Origin private file system: a journal `tabkeeper-<ensemble id>-<replica id>` for each log (not
+//   in Safari or on phones), the folder `tabkeeper-files`, and the temporary folder
+//   `tabkeeper-space`.
+// - `localStorage`: `tabkeeper:…` for sessions, and the current group's secret for cached pages of
+//   0.9. In Safari and on phones, a hidden tab writes one up to twice a second.
+// - `sessionStorage`: `tabkeeper:group:…` for the group of this tab.
 import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { replicaLock } from '../base/liveness-locks.ts'
 
