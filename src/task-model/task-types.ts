@@ -106,6 +106,8 @@ export interface AddOptions {
    * in which they were added. A task with files is added once they are stored, except in an ordered
    * group. With `group`, the priority only applies within the group.
    *
+   * An urgent task overtakes tasks that are already prefetched only at its own worker.
+   *
    * @defaultValue 0
    */
   readonly priority?: number
