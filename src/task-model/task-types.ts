@@ -264,13 +264,13 @@ export interface DedupOptions {
    * If it is stored after that one, its own task is cancelled instead, unless `throttle` lets it
    * join.
    *
-   * `debounce` counts from when a task is stored, and replacing a task takes a few round trips. If
-   * that exceeds `delay`, earlier tasks of a burst run too, before the last one. On a slow link,
-   * choose a longer `delay`, or also debounce the calls in your page.
-   *
    * With `rerun`, that happens only while the later task still waits for its delay or for another
    * task. Otherwise both run, the earlier one last. Between keepers or modes, and after a call that
    * has rejected with `SessionExpired`, the task that is stored last wins.
+   *
+   * `debounce` counts from when a task is stored, and replacing a task takes a few round trips. If
+   * that exceeds `delay`, earlier tasks of a burst run too, before the last one. On a slow link,
+   * choose a longer `delay`, or also debounce the calls in your page.
    *
    * With `replace`, the two handlers may overlap, so the older one should obey its `signal`. In any
    * mode, a handler that has timed out or lost its session may still run: fence off its effects
@@ -682,8 +682,8 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
   readonly checkpoint: unknown
   /**
    * Saves a value that the next attempt finds in `checkpoint`. Resolves when a quorum has stored
-   * it. The value cannot contain files. In a batch of a job's items it is not durable (see the
-   * option `batches`), and a guest discards it.
+   * it. The value cannot contain files, and a guest discards it. An item of a batch stores it only
+   * once it has run for 300 ms, or if it throws: see the option `batches`.
    *
    * @throws `KeeperError` with `TooLarge` if the value takes more than 16 KiB.
    * @throws `RunEndedError` once this run has lost the task.
