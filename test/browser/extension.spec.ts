@@ -1,5 +1,5 @@
-// The example extension, built from lib/. Puppeteer runs it, because Playwright attaches to every
-// service worker, which keeps the browser from stopping an idle one.
+// The example extension, built from lib/ and packed. Puppeteer runs it, because Playwright attaches
+// to every service worker, which keeps the browser from stopping an idle one.
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type ServerResponse } from 'node:http'
@@ -14,6 +14,7 @@ import { buildPackage } from '../fixtures/prebuilt.ts'
 import { Random } from '../simulation/random.ts'
 import { startBrowser } from './browser-processes.ts'
 import { chromiumArgs, findWholeChromium } from './chromium.ts'
+import { installsFromProfile, packInto } from './packed-extension.ts'
 
 const DOWNLOADS = 100
 
@@ -42,6 +43,8 @@ const counting: Plugin = {
 }
 
 interface Extension {
+  /** A page of the extension that has no keeper. */
+  readonly control: Page
   popup(): Promise<Page>
   /** Adds the downloads in a popup, which it then closes. */
   addDownloads(): Promise<void>
@@ -63,10 +66,21 @@ const test = base.extend<{ readonly extension: Extension }>({
     const server = createServer(({ url = '' }, response) => extension.onrequest(Number(url.slice(1)), response))
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const { executablePath } = await findWholeChromium()
-    const options = { executablePath, args: chromiumArgs(), userDataDir: join(folder, 'profile') }
+    const userDataDir = join(folder, 'profile')
+    const packed = installsFromProfile(executablePath) ? packInto(userDataDir, outDir, executablePath) : null
+    // This switch disables external extensions too.
+    const ignoreDefaultArgs = ['--disable-default-apps']
+    const args = chromiumArgs().filter((one) => !ignoreDefaultArgs.includes(one))
+    const options = { executablePath, args, ignoreDefaultArgs, userDataDir }
     const { browser, kill } = await startBrowser({ ...options, pipe: true, enableExtensions: true })
-    const { id } = await browser.installExtension(outDir)
+    const id = packed ?? (await browser.installExtension(outDir)).id
+    await browser.waitForTarget((target) => target.url().startsWith(`chrome-extension://${id}/`))
+    const control = await browser.newPage()
+    await control.goto(`chrome-extension://${id}/control.html`)
+    const installType = await control.evaluate('chrome.management.getSelf().then((self) => self.installType)')
+    expect(installType).toBe(packed === null ? 'development' : 'sideload')
     const extension: Extension = {
+      control,
       answered: new Set(),
       onrequest: (index, response) => setTimeout(() => extension.answer(index, response), 100),
       answer(index, response) {
@@ -110,12 +124,22 @@ async function expectFiles(page: Page): Promise<void> {
   expect(wrong).toEqual([])
 }
 
+/** The background and two popups count to 60 under one lock. */
+async function expectCount({ control, popup }: Extension): Promise<void> {
+  const popups = [await popup(), await popup()] as const
+  await Promise.all([
+    control.evaluate("chrome.runtime.sendMessage('count')"),
+    ...popups.map((one) => one.evaluate('count()')),
+  ])
+  const total = "opening.then(async (keeper) => (await keeper.sync(), await keeper.cell('count').get()).value)"
+  expect(await popups[0].evaluate(total)).toBe(60)
+}
+
 test('an extension finishes its downloads although its background is stopped at random @whole-browser', async ({
   extension,
 }) => {
-  // This page has no keeper. It stops the background, and wakes it as an alarm would.
-  const control = await extension.popup()
-  await control.goto(control.url().replace('popup.html', 'control.html'))
+  // This page stops the background, and wakes it as an alarm would.
+  const { control } = extension
   const session = await control.createCDPSession()
   await session.send('ServiceWorker.enable')
   const { onrequest } = extension
@@ -135,15 +159,8 @@ test('an extension finishes its downloads although its background is stopped at 
   allowed = DOWNLOADS
   for (const request of waiting) onrequest(...request)
   await expect.poll(() => extension.answered.size).toBe(DOWNLOADS)
-  const popups = [await extension.popup(), await extension.popup()] as const
-  await expectFiles(popups[0])
-
-  await Promise.all([
-    control.evaluate("chrome.runtime.sendMessage('count')"),
-    ...popups.map((one) => one.evaluate('count()')),
-  ])
-  const total = "opening.then(async (keeper) => (await keeper.sync(), await keeper.cell('count').get()).value)"
-  expect(await popups[0].evaluate(total)).toBe(60)
+  await expectFiles(await extension.popup())
+  await expectCount(extension)
 })
 
 test("an extension finishes its downloads after the browser's idle timer has stopped its background @slow", async ({
@@ -156,8 +173,16 @@ test("an extension finishes its downloads after the browser's idle timer has sto
       index < DOWNLOADS / 2 ? onrequest(index, response) : response.once('close', resolve)
   })
   await extension.addDownloads()
+  const idleSince = performance.now()
+  const backgrounds = "chrome.runtime.getContexts({ contextTypes: ['BACKGROUND'] }).then(({ length }) => length)"
+  expect(await extension.control.evaluate(backgrounds)).toBe(1)
   await stopped
   extension.onrequest = onrequest
+  // Chrome's timer runs for 30 s from the last event, which was the popup's message.
+  expect(performance.now() - idleSince).toBeGreaterThan(20_000)
+  await expect.poll(() => extension.control.evaluate(backgrounds)).toBe(0)
+  expect(extension.answered.size).toBeLessThan(DOWNLOADS)
   await expect.poll(() => extension.answered.size, { timeout: 120_000 }).toBe(DOWNLOADS)
   await expectFiles(await extension.popup())
+  await expectCount(extension)
 })
