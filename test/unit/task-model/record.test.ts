@@ -98,6 +98,19 @@ describe('the record after a step', () => {
     expect(crashedRecord(record)).toMatchObject({ state: 'failed', failure: { name: 'WorkerCrashed' } })
   })
 
+  test('stops count again from each new checkpoint, and not from one that is saved again', () => {
+    const stopAt = (record: TaskRecord, offset: number): TaskRecord =>
+      decodeRecord(encodeRecord(stoppedRecord({ ...record, checkpoint: { offset } })))
+    let record = task()
+    for (let offset = 1; offset <= 200; offset++) record = stopAt(record, offset)
+    expect(record).toMatchObject({ state: 'wait', stops: 1, delay: 0 })
+    for (let stops = 1; stops < 90; stops++) record = stopAt(record, 200)
+    expect(record).toMatchObject({ state: 'wait', stops: 90 })
+    expect(stopAt(record, 200).state).toBe('failed')
+    expect(stopAt(record, 201)).toMatchObject({ state: 'wait', stops: 1 })
+    expect(stopAt({ ...task(), maxCrashes: 0 }, 1).state).toBe('failed')
+  })
+
   test('stops of a service worker count apart from crashes, and end a task that never finishes', () => {
     let record = stoppedRecord(task())
     expect(record).toMatchObject({ state: 'wait', stops: 1, crashes: 0, attempt: 1, delay: 0 })
