@@ -44,6 +44,12 @@ export interface KeeperEnd {
   readonly signal?: AbortSignal
 }
 
+/**
+ * A page that opens an ensemble with `signaling` or `secret` posts its id on this BroadcastChannel,
+ * which ends the keepers that have it open in workers.
+ */
+export const SHARED_CHANNEL = 'tabkeeper:shared'
+
 const READ_EVERY_MS = 100
 
 /**
@@ -117,6 +123,11 @@ export function browserParts({ tellPage, directPort, signal }: KeeperEnd): Omit<
         onRead: readProgress(tellPage),
       })
       if (hasSpares) keepSpares(claim.recovered.ensemble)
+      if (acrossBrowsers) {
+        const workers = new BroadcastChannel(SHARED_CHANNEL)
+        workers.postMessage(claim.recovered.ensemble)
+        workers.close()
+      }
       reportOffer(claim)
       return claim
     },

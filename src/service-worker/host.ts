@@ -1,6 +1,6 @@
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { replicaInThread } from '../browser-replica/thread-replica.ts'
-import type { KeeperHost } from '../index.ts'
+import type { Keeper, KeeperEvents, KeeperHost } from '../index.ts'
 import type { Administered } from '../keeper/admin/administered.ts'
 import { endWhenForgotten } from '../keeper/admin/signed-out.ts'
 import { keeperEvent } from '../keeper/events.ts'
@@ -14,6 +14,11 @@ import { untilActive } from './activation.ts'
 
 const ONE_BROWSER =
   "A keeper in a worker serves only ensembles that live in one browser, because it cannot hand over a group's vote before it is stopped. Open this ensemble in a page."
+
+const NOW_SHARED = {
+  code: 'WorkerFailed',
+  message: `A page has started to share this ensemble with other devices. ${ONE_BROWSER}`,
+} as const
 
 const unsupported = (message: string, path?: string): KeeperError =>
   new KeeperError('Unsupported', message, path === undefined ? {} : { path })
@@ -40,7 +45,17 @@ function workerLifecycle(closed: AbortSignal): PageLifecycle {
 }
 
 /** `isInline` tells the keeper that it can restart this replica without the network. */
-const inThread = Object.assign(() => replicaInThread() as unknown as Worker, { isInline: true })
+const inThread = (onShared: () => void) =>
+  Object.assign(() => replicaInThread(onShared) as unknown as Worker, { isInline: true })
+
+/** Closes the keeper gracefully after the notice `NOW_SHARED`, which may have come while it opened. */
+function endWhenShared(keeper: Keeper, end: (reason: string) => void): void {
+  const heard = ({ message }: KeeperEvents['notice']): void => {
+    if (message === NOW_SHARED.message) end(message)
+  }
+  keeper.notices.forEach(heard)
+  keeper.addEventListener('notice', ({ detail }) => heard(detail))
+}
 
 const host: Host = {
   runtime: 'worker',
@@ -67,7 +82,8 @@ const host: Host = {
   },
   async start(options, listener) {
     await untilActive(options.signal, (message) => listener.notice({ code: 'Starting', message }))
-    const backend = await startMember({ ...options, worker: inThread }, listener).catch((error: unknown) => {
+    const worker = inThread(() => listener.notice(NOW_SHARED))
+    const backend = await startMember({ ...options, worker }, listener).catch((error: unknown) => {
       if (error instanceof KeeperError && error.code === 'Unsupported' && error.path === 'ensemble')
         throw unsupported(`This browser shares "${options.ensemble}" with other devices. ${ONE_BROWSER}`, 'ensemble')
       if (!hasCode(error, 'WrongSecret')) throw error
@@ -75,12 +91,14 @@ const host: Host = {
     })
     return Object.assign(backend, { ensembleToFork: async () => host.refuse('recover') })
   },
-  attend: (keeper, options, end) =>
+  attend(keeper, options, end) {
+    endWhenShared(keeper as Keeper, end)
     endWhenForgotten(keeper as EventTarget & Administered, options, (why) => {
       keeper.dispatchEvent(keeperEvent('notice', why))
       attempt(() => options.onNotice?.(why))
       end(why.message)
-    }),
+    })
+  },
 }
 
 /**
@@ -93,6 +111,7 @@ const host: Host = {
  *
  * `Keeper.open` rejects with `Unsupported` for the options `signaling`, `secret`, `server`, `worker`
  * and `role: 'client'`, and if a page has opened the ensemble with `signaling` or `secret`. In a
- * service worker that replaces another one, it waits for the activation.
+ * service worker that replaces another one, it waits for the activation. If a page opens the
+ * ensemble with `signaling` or `secret` later, the keeper closes with the notice `WorkerFailed`.
  */
 export const workerHost = (): KeeperHost => host

@@ -39,6 +39,23 @@ class Remote {
     return this.evaluate(`(${run})(keeper)`) as never
   }
 
+  /** Keeps a dedicated worker's thread busy until the result is called. */
+  async block(): Promise<() => Promise<void>> {
+    const url = await this.#page.evaluate(() => URL.createObjectURL(new Blob(['blocked'])))
+    // The loop ends when the page has revoked this address.
+    await this.evaluate(`new Promise((resolve) => setTimeout(resolve, 500)).then(() => void setTimeout(() => {
+      try {
+        for (;;) {
+          const request = new XMLHttpRequest()
+          request.open('GET', '${url}', false)
+          request.send()
+          for (const until = Date.now() + 200; Date.now() < until; );
+        }
+      } catch {}
+    }))`)
+    return () => this.#page.evaluate((address) => URL.revokeObjectURL(address), url)
+  }
+
   async stop(): Promise<void> {
     const session = await this.#page.context().newCDPSession(this.#page)
     await session.send('ServiceWorker.enable')
@@ -163,42 +180,36 @@ test('a service worker ends the session of the last page, which has crashed', as
 
 const loadBlank = (page: Page): Promise<Page> => page.goto('/test/browser/pages/blank.html').then(() => page)
 
-test('a worker that is busy in a handler holds up neither a new page nor an open one', async ({ tabs }) => {
-  const [holder, other] = await tabs(2)
-  const worker = await Remote.start(holder, 'dedicated')
-  // The worker blocks until the page has revoked this address.
-  const block = async (): Promise<() => Promise<void>> => {
-    const url = await (holder as Page).evaluate(() => URL.createObjectURL(new Blob(['blocked'])))
-    await worker.evaluate(`new Promise((resolve) => setTimeout(resolve, 500)).then(() => void setTimeout(() => {
-      try {
-        for (;;) {
-          const request = new XMLHttpRequest()
-          request.open('GET', '${url}', false)
-          request.send()
-          for (const until = Date.now() + 200; Date.now() < until; );
-        }
-      } catch {}
-    }))`)
-    return () => (holder as Page).evaluate((address) => URL.revokeObjectURL(address), url)
-  }
-  await worker.open()
-  await worker.do((keeper) => keeper.counter('steps').add(1))
-  let unblock = await block()
-  const page = await openIn(other)
-  const step = () => page.evaluate(() => window.keeper.counter('steps').add(1))
-  await step()
-  await unblock()
-  await worker.do((keeper) => keeper.counter('steps').add(1))
+for (const hasOwnScript of [false, true]) {
+  const which = hasOwnScript ? ' with the option `worker`' : ''
+  test(`a worker that is busy in a handler holds up neither a new page nor an open one${which}`, async ({ tabs }) => {
+    const [holder, page] = (await tabs(2)) as [Page, Page]
+    const worker = await Remote.start(holder, 'dedicated')
+    await worker.open()
+    await worker.do((keeper) => keeper.counter('steps').add(1))
+    let unblock = await worker.block()
+    await page.evaluate(
+      async ({ given, hasOwnScript }) => {
+        const own = { worker: () => new Worker('/workers/replica.ts', { type: 'module' }) }
+        window.keeper = await window.tabkeeper.Keeper.open({ ...given, ...(hasOwnScript && own) })
+      },
+      { given: OPTIONS, hasOwnScript },
+    )
+    const step = () => page.evaluate(() => window.keeper.counter('steps').add(1))
+    await step()
+    await unblock()
+    await worker.do((keeper) => keeper.counter('steps').add(1))
 
-  const epochOf = () => page.evaluate(async () => (await window.keeper.inspect()).epoch)
-  await expect.poll(() => roleOf(page)).toBe('leading')
-  const epoch = await epochOf()
-  unblock = await block()
-  await step()
-  expect(await epochOf()).toEqual(epoch)
-  await unblock()
-  expect(await worker.do((keeper) => keeper.sync().then(() => keeper.counter('steps').get()))).toBe(4)
-})
+    const epochOf = () => page.evaluate(async () => (await window.keeper.inspect()).epoch)
+    await expect.poll(() => roleOf(page)).toBe('leading')
+    const epoch = await epochOf()
+    unblock = await worker.block()
+    await step()
+    expect(await epochOf()).toEqual(epoch)
+    await unblock()
+    expect(await worker.do((keeper) => keeper.sync().then(() => keeper.counter('steps').get()))).toBe(4)
+  })
+}
 
 test('a newer service worker leaves the pages alone until it is activated, and an older one ends @slow', async ({
   tabs,
@@ -247,6 +258,52 @@ test('a worker refuses an ensemble that a page has shared without a secret', asy
   await other?.evaluate(() => window.keeper.close())
   expect(await worker.open()).toMatch(reason)
 })
+
+for (const { secret, isBusy } of [
+  { secret: null, isBusy: false },
+  { secret: 'a secret of 16 bytes or more', isBusy: false },
+  { secret: 'a secret of 16 bytes or more', isBusy: true },
+]) {
+  const how = `${secret === null ? 'without' : 'with'} a secret${isBusy ? ', while the worker is busy' : ''}`
+  test(`a worker ends and keeps no vote when a page starts to share its ensemble ${how}`, async ({ tabs }) => {
+    const [holder, page] = (await tabs(2)) as [Page, Page]
+    const worker = await Remote.start(holder, isBusy ? 'dedicated' : 'service')
+    await worker.open()
+    await worker.do(async (keeper) => {
+      await keeper.cell('title').set('from the worker')
+      await keeper.locks.acquire('door')
+    })
+    // The worker is slow to close, so it still runs when the page announces itself.
+    await worker.evaluate(`void (new BroadcastChannel('tabkeeper:shared').onmessage = () => {
+      for (const until = Date.now() + 800; Date.now() < until; );
+    })`)
+    const unblock = isBusy ? await worker.block() : undefined
+    const title = await page.evaluate(
+      async (given) => {
+        const signaling = { join: async () => undefined, send: () => undefined, leave: () => undefined }
+        window.keeper = await window.tabkeeper.Keeper.open({ ...given, signaling })
+        return (await window.keeper.cell('title').get())?.value
+      },
+      { ...OPTIONS, secret },
+    )
+    expect(title).toBe('from the worker')
+    await unblock?.()
+    await expect.poll(() => worker.evaluate('keeper.state')).toBe('closed')
+    expect(await worker.evaluate("keeper.notices.filter(({ code }) => code === 'WorkerFailed')")).toContainEqual(
+      expect.objectContaining({ message: expect.stringMatching(/cannot hand over a group's vote/) }),
+    )
+    await page.evaluate(() => window.keeper.locks.request('door', () => undefined))
+    const otherVoters = () =>
+      page.evaluate(async () => {
+        const { voters, replica } = await window.keeper.inspect()
+        return voters.filter((id) => id !== replica)
+      })
+    await expect.poll(otherVoters).toEqual([])
+    // With this notice, a page that has no data yet gives up after 2 s.
+    expect(await page.evaluate(() => window.keeper.notices.map(({ code }) => code))).not.toContain('WrongSecret')
+    expect(await worker.open()).toMatch(/^Unsupported/)
+  })
+}
 
 test('the service worker of the guide sends what a page has left, and closes its keeper', async ({ tabs }) => {
   const [program = ''] = blocksOf('test/browser/service-worker.spec.ts', 'docs/guides/service-workers.md', 1)

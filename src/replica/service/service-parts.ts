@@ -124,7 +124,7 @@ export interface Running {
   /** Runs the replicas of dead tabs while their votes are needed. */
   readonly adoption: Adoption
   /** Frees the logs of stopped tabs and workers. Null if none can have offered its log. */
-  readonly takeover: Takeover | null
+  readonly takeover: Takeover
   readonly files: TaskFiles | null
   /** Forwards channel messages between pages. */
   readonly relay: ChannelRelay

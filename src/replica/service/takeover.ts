@@ -30,6 +30,7 @@ const BLOCKED_PAUSE_MS = 3 * TIMES.establish
  * Frees the logs of this browser's stopped tabs when a visible page has no leader. It evicts all
  * silent owners, because its own log may be too old to name the voters. The page then restarts like
  * the first tab after a crash of the browser: it opens the best log, and adopts the other voters.
+ * A page that cannot restart its worker adopts all of them.
  */
 export class Takeover {
   readonly #parts: TakeoverParts
