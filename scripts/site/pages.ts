@@ -27,7 +27,7 @@ function adapt(text: string, folder: string): string {
   return (
     text
       // Elsewhere, a link to the reference leads to the section that says how to build it.
-      .replace(/\([./\w]*demo\.md#the-api-reference\)/g, '(/api/index.md)')
+      .replace(/\([./\w]*demo\/README\.md#the-api-reference\)/g, '(/api/index.md)')
       .replace(/\]\((?!https?:|#)([^)#\s]+)/g, (link, target: string) => {
         if (target.endsWith('README.md')) return `](${pageOf(target)}`
         return existsSync(join(folder, target, 'index.md')) ? `](${target}/index.md` : link
