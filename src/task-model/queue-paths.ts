@@ -181,10 +181,6 @@ export class QueuePaths {
     return `${this.keys}/${bucketOf(key)}/${key}`
   }
 
-  keyBucket(index: number): string {
-    return `${this.keys}/${bucketName(index)}`
-  }
-
   schedule(sid: string): string {
     return `${this.schedules}/${sid}`
   }
