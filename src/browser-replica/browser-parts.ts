@@ -153,7 +153,10 @@ export function browserParts({ tellPage, directPort, signal }: KeeperEnd): Omit<
     locks: navigator.locks,
     files: (context) =>
       new ReplicaFiles(context, {
-        ...browserFiles(context.ensemble, context.former, () => context.replica.reserve),
+        ...browserFiles(context.ensemble, context.former, {
+          logReserve: () => context.replica.reserve,
+          phone: context.phone,
+        }),
         clock,
         random,
       }),

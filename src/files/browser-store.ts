@@ -7,7 +7,7 @@ import { FolderStore } from './folder-store.ts'
 import type { HostParts } from './host.ts'
 import { databaseStore } from './indexeddb-store.ts'
 import { hasSyncAccess, privateFolder, quotaLeft } from './opfs-folder.ts'
-import { type Place, pairedStore } from './paired-store.ts'
+import { type PairParts, pairedStore } from './paired-store.ts'
 import { withRecentFiles } from './recent-files.ts'
 import { LOG_GROWTH, reserveGuard, reservingDraft } from './reserving-draft.ts'
 import { COPIED_MAX, type FileStore, idsOf } from './store.ts'
@@ -16,30 +16,42 @@ const NAME = 'tabkeeper-files'
 
 const measure = (wanted: number): Promise<number> => freeSpace(wanted, wanted)
 
-/** Chooses where a file of `size` bytes is written. docs/decisions/0081 gives the reasons. */
-async function placeOf(id: string, size: number, folder: FileStore, logReserve: () => number): Promise<Place> {
-  if (!hasSyncAccess()) return 'database'
-  // Only Chromium is known not to flush the name of a new file in the OPFS.
-  if (!isChromium()) return 'folder'
-  // Only a large file must be in the OPFS, or a reader's Blob would be assembled in memory.
-  if (size <= COPIED_MAX) return 'database'
-  // The two copies of a new file must leave space for another such file. A resumed file has its
-  // space in the OPFS, and needs at most the other copy.
-  const copies = (await idsOf(folder)).includes(id) ? 1 : 3
-  return (await hasRoom(copies * size + logReserve())) ? 'both' : 'database'
+export interface BrowserFacts {
+  /** Returns the bytes that files must leave free for the logs. */
+  readonly logReserve: () => number
+  /** True where the browser may stop a hidden tab without an event. */
+  readonly phone: boolean
 }
+
+/** Returns the rule for where a file is written. docs/decisions/0081 gives the reasons. */
+const placement =
+  (folder: FileStore, { logReserve, phone }: BrowserFacts): PairParts['placeOf'] =>
+  async (id, size, backedUp) => {
+    if (!hasSyncAccess()) return 'database'
+    // Only Chromium is known not to flush the name of a new file in the OPFS.
+    if (!isChromium()) return 'folder'
+    // A reader's Blob from the database is assembled in memory, which only suits a small file. And
+    // a tab that is stopped while it writes there blocks the files of all tabs.
+    const isLarge = size > COPIED_MAX
+    if (!isLarge && !phone) return 'database'
+    // The two copies must leave space for another such file. Small files count together, so that
+    // their backups do not crowd out the files that follow.
+    if (await hasRoom(3 * (isLarge ? size : size + backedUp) + logReserve())) return 'both'
+    // A resumed file keeps its pieces and its space in the OPFS.
+    return isLarge && (await idsOf(folder)).includes(id) ? 'both' : 'database'
+  }
 
 /**
  * Opens the file store of one ensemble, in IndexedDB and in the origin private file system (OPFS).
  * All pages and service workers of this browser share it.
  */
-async function storeOf(ensemble: EnsembleId, logReserve: () => number): Promise<FileStore> {
-  const admit = reserveGuard(measure, () => LOG_GROWTH + logReserve())
+async function storeOf(ensemble: EnsembleId, facts: BrowserFacts): Promise<FileStore> {
+  const admit = reserveGuard(measure, () => LOG_GROWTH + facts.logReserve())
   const database = databaseStore(`${NAME}/${ensemble}`, quotaLeft, admit)
   const opened = await privateFolder([NAME, ensemble])
   if (opened === null) return withRecentFiles(database)
   const folder = new FolderStore(opened)
-  return withRecentFiles(pairedStore(database, folder, (id, size) => placeOf(id, size, folder, logReserve)))
+  return withRecentFiles(pairedStore({ database, folder, onDisk: opened.onDisk, placeOf: placement(folder, facts) }))
 }
 
 /**
@@ -50,17 +62,17 @@ async function storeOf(ensemble: EnsembleId, logReserve: () => number): Promise<
  * `former` is the id before `recover`. `changeSecret` keeps the first half of the id, the *family*,
  * so the ancestors from such changes are found by their family.
  */
-async function withAncestors(logReserve: () => number, ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
+async function withAncestors(facts: BrowserFacts, ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
   const families = [ensemble, former].map(familyOf)
   // The third segment of a replica's database name is the id of its ensemble.
   const held = (await liveDatabases()).map((name) => name.split('/')[2]).filter(isEnsembleId)
   const ids = new Set([ensemble, former, ...held.filter((id) => families.includes(familyOf(id)))])
-  const stores = await Promise.all([...ids].map((id) => storeOf(id, logReserve)))
+  const stores = await Promise.all([...ids].map((id) => storeOf(id, facts)))
   const [own] = stores as [FileStore]
   return {
     find: async (id, purpose) =>
       (await Promise.all(stores.map((store) => store.find(id, purpose)))).find(Boolean) ?? null,
-    draft: reservingDraft(own, measure, logReserve),
+    draft: reservingDraft(own, measure, facts.logReserve),
     ids: async () => (await Promise.all(stores.map(idsOf))).flat(),
     remove: async (id) => void (await Promise.all(stores.map((store) => store.remove(id)))),
     list: async () => (await Promise.all(stores.map((store) => store.list()))).flat(),
@@ -72,14 +84,13 @@ async function withAncestors(logReserve: () => number, ensemble: EnsembleId, for
  * Returns the parts of a `FileHost` that are specific to a browser's worker. `exclusive` takes a
  * lock that all workers of the browser share. `lasting` is false, because a page, unlike a replica
  * in Node, is not always on. `former` is the ensemble from which `recover` made this one, if any.
- * `logReserve` returns the bytes that files must leave free for the logs.
  */
 export const browserFiles = (
   ensemble: EnsembleId,
   former: EnsembleId | undefined,
-  logReserve: () => number,
+  facts: BrowserFacts,
 ): Pick<HostParts, 'store' | 'exclusive' | 'lasting'> => ({
-  store: () => withAncestors(logReserve, ensemble, former),
+  store: () => withAncestors(facts, ensemble, former),
   exclusive: (name, signal, act) =>
     navigator.locks.request(
       `tabkeeper:${ensemble}:${name}`,

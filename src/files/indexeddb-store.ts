@@ -11,6 +11,9 @@ import { type Draft, type FileStore, type HeldFile, noRoom, notStored, type Stor
 
 type Bytes = Uint8Array<ArrayBuffer>
 
+/** Only a backup has Blobs. */
+type StoredPiece = ArrayBuffer | Blob
+
 /** The metadata of one file. Its pieces are in a separate object store, keyed by id and index. */
 interface FileEntry {
   readonly size: number
@@ -134,6 +137,15 @@ function connect(name: string) {
   }
 }
 
+export interface DatabaseStore extends FileStore {
+  /**
+   * Stores a complete file from a Blob that is on disk. The browser copies it without this process,
+   * so a tab that is stopped meanwhile does not block the database. Reading a backup keeps its space
+   * in use until a garbage collection, so it is read only if a power cut has lost the original.
+   */
+  backUp(id: string, content: Blob, digests: Bytes, reserve?: number): Promise<void>
+}
+
 /**
  * A FileStore in IndexedDB. A finished file survives a power cut. Its *pieces* are stored as
  * ArrayBuffers, because WebKit rejects or loses Blobs, and Chromium frees the space of a Blob that
@@ -146,7 +158,7 @@ export function databaseStore(
   name: string,
   room: () => Promise<number>,
   admit: (bytes: number, reserve?: number) => Promise<void> = async () => undefined,
-): FileStore {
+): DatabaseStore {
   const { writer, ifExists } = connect(name)
   // A write must have taken its space before the next one is admitted.
   const inTurn = oneAtATime()
@@ -154,11 +166,16 @@ export function databaseStore(
   /** Returns the stored ones of `count` pieces, starting at `first`, in one buffer. */
   const piecesOf = async (id: string, first: number, count: number): Promise<Bytes> => {
     const range = IDBKeyRange.bound([id, first], [id, first + count - 1])
-    const buffers: ArrayBuffer[] | undefined = await ifExists('readonly', (tx) =>
-      tx.objectStore('pieces').getAll(range),
-    )
-    return joined((buffers ?? []).map((buffer) => new Uint8Array(buffer)))
+    const stored: StoredPiece[] = (await ifExists('readonly', (tx) => tx.objectStore('pieces').getAll(range))) ?? []
+    const buffers = await Promise.all(stored.map((piece) => (piece instanceof Blob ? piece.arrayBuffer() : piece)))
+    return joined(buffers.map((buffer) => new Uint8Array(buffer)))
   }
+
+  const admitted = (bytes: number, reserve: number | undefined, store: () => Promise<void>): Promise<void> =>
+    inTurn(async () => {
+      await admit(bytes, reserve)
+      await store().catch(rejectNotStored)
+    })
 
   const storedFile = async (id: string, size: number, digests: Bytes, isReadAhead: boolean): Promise<StoredFile> => {
     const read = async (first: number, count: number): Promise<Bytes> => {
@@ -208,13 +225,26 @@ export function databaseStore(
         isNew: had === 0,
         unallocated,
         read: (index) => piecesOf(id, index, 1),
-        put: (pieces, digests) =>
-          inTurn(async () => {
-            const bytes = [...pieces.values()].reduce((sum, { length }) => sum + length, 0)
-            await admit(bytes, reserve)
-            await put(write, id, { size, digests }, pieces).catch(rejectNotStored)
-          }),
+        async put(pieces, digests) {
+          const bytes = [...pieces.values()].reduce((sum, { length }) => sum + length, 0)
+          const buffers = new Map([...pieces].map(([index, { buffer }]) => [index, buffer]))
+          await admitted(bytes, reserve, () => put(write, id, { size, digests }, buffers))
+          release(...pieces.values())
+        },
       })
+    },
+    async backUp(id, content, digests, reserve) {
+      const { size } = content
+      const count = pieceCount(size)
+      const write = await writer()
+      // An empty file takes one transaction too.
+      for (let first = 0; first < Math.max(1, count); first += BATCH) {
+        const pieces = new Map<number, Blob>()
+        for (let i = first; i < Math.min(count, first + BATCH); i++) pieces.set(i, content.slice(...pieceSpan(size, i)))
+        const bytes = [...pieces.values()].reduce((sum, piece) => sum + piece.size, 0)
+        const entry = { size, digests: first + BATCH < count ? null : digests.slice().buffer }
+        await admitted(bytes, reserve, () => put(write, id, entry, pieces))
+      }
     },
     async remove(id) {
       await ifExists('readwrite', (tx) =>
@@ -236,18 +266,22 @@ export function databaseStore(
 }
 
 /**
- * Stores a file's entry and some of its pieces atomically, and frees the pieces' memory. Rejects if
- * the entry completes a file that lacks pieces, because another tab has removed it meanwhile. The
- * transaction has committed by then, so `find` counts the pieces too.
+ * Stores a file's entry and some of its pieces atomically. Rejects if the entry completes a file
+ * that lacks pieces, because another tab has removed it meanwhile. The transaction has committed by
+ * then, so `find` counts the pieces too.
  */
-async function put(write: Write, id: string, entry: FileEntry, pieces: ReadonlyMap<number, Bytes>): Promise<void> {
+async function put(
+  write: Write,
+  id: string,
+  entry: FileEntry,
+  pieces: ReadonlyMap<number, StoredPiece>,
+): Promise<void> {
   const count = await write(async (tx) => {
-    const puts = [...pieces].map(([index, { buffer }]) => tx.objectStore('pieces').put(buffer, [id, index]))
+    const puts = [...pieces].map(([index, piece]) => tx.objectStore('pieces').put(piece, [id, index]))
     const counted = entry.digests === null ? null : countPieces(tx, id)
     await Promise.all([counted, ...puts, tx.objectStore('files').put(entry, id)])
     return counted
   })
-  release(...pieces.values())
   if (count !== null && count < pieceCount(entry.size)) throw new Error('It was removed while it was written.')
 }
 

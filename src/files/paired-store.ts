@@ -1,27 +1,35 @@
 // Joins a browser's two places for files, IndexedDB and a folder of the origin private file system,
 // into one store. Every thread finds the files of both, wherever it writes its own.
-import { equalBytes } from '../base/bytes.ts'
 import { swallow } from '../base/debug.ts'
+import { wait } from '../base/wait.ts'
 import { NAMED_AFTER_MS } from '../storage/journal-files.ts'
+import type { DatabaseStore } from './indexeddb-store.ts'
 import { type Draft, type FileStore, idsOf } from './store.ts'
 
 /**
- * Where a new file is written. With `both`, the copy in the database protects it from a power cut
- * until its name in the folder is durable, and is then removed.
+ * Where a new file is written. With `both`, it goes to the folder. A *backup* in the database
+ * protects it from a power cut until its name in the folder is durable, and is then removed.
  */
 export type Place = 'database' | 'folder' | 'both'
 
-/** `placeOf` chooses the place of a file. Its `size` is in bytes. */
-export function pairedStore(
-  database: FileStore,
-  folder: FileStore,
-  placeOf: (id: string, size: number) => Promise<Place>,
-): FileStore {
+export interface PairParts {
+  readonly database: DatabaseStore
+  readonly folder: FileStore
+  /** Returns a file of the folder as a Blob that the browser reads from the disk. */
+  readonly onDisk: (id: string) => Promise<Blob>
+  /** Chooses the place of a file. `backedUp` counts this worker's current backups. Both are bytes. */
+  readonly placeOf: (id: string, size: number, backedUp: number) => Promise<Place>
+}
+
+export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): FileStore {
   const stores = [database, folder] as const
   /** The timers that remove the database's copy of a file, by the file's id. */
   const removals = new Map<string, ReturnType<typeof setTimeout>>()
+  /** The sizes of the backups that this worker has made or will make, by the file's id. */
+  const backups = new Map<string, number>()
   const removeCopy = async (id: string): Promise<void> => {
     removals.delete(id)
+    backups.delete(id)
     if ((await folder.find(id, 'lookup')) !== null) await database.remove(id)
   }
   const removeCopyLater = (id: string): void => {
@@ -30,25 +38,47 @@ export function pairedStore(
     const timer = setTimeout(() => removeCopy(id).catch(swallow()), NAMED_AFTER_MS)
     removals.set(id, timer)
   }
+  const backedUpDraft = async (id: string, size: number, reserve?: number): Promise<Draft> => {
+    const draft = await folder.draft(id, size)
+    backups.set(id, size)
+    let isNamed = false
+    const named = wait(NAMED_AFTER_MS).then(() => {
+      isNamed = true
+    })
+    const backUp = async (digests: Uint8Array<ArrayBuffer>): Promise<void> =>
+      database.backUp(id, (await onDisk(id)).slice(0, size), digests, reserve)
+    return {
+      isNew: draft.isNew,
+      read: (index) => draft.read(index),
+      write: (index, bytes) => draft.write(index, bytes),
+      async finish(digests) {
+        await draft.finish(digests)
+        // If the database is full or blocked, waiting for the name is slower, but just as safe.
+        if (!isNamed) await Promise.any([backUp(digests), named])
+      },
+      close() {
+        removeCopyLater(id)
+        return draft.close()
+      },
+    }
+  }
   return {
     // STORED(0.9): Chromium has files of every size in the folder.
     find: async (id, purpose) => (await folder.find(id, purpose)) ?? database.find(id, purpose),
     async draft(id, size, reserve) {
-      const place = await placeOf(id, size)
+      const place = await placeOf(
+        id,
+        size,
+        [...backups.values()].reduce((sum, bytes) => sum + bytes, 0),
+      )
       if (place === 'folder') return folder.draft(id, size)
-      if (place === 'both') {
-        const safe = await database.draft(id, size, reserve)
-        const inFolder = await folder.draft(id, size)
-        const namedAt = performance.now() + NAMED_AFTER_MS
-        const isDurable = async (): Promise<boolean> =>
-          performance.now() >= namedAt && (await folder.find(id, 'lookup')) !== null
-        return doubleDraft(safe, inFolder, isDurable, () => removeCopyLater(id))
-      }
+      if (place === 'both') return backedUpDraft(id, size, reserve)
       // An earlier attempt may have reserved the file's space in the folder.
       await folder.remove(id).catch(swallow())
       return database.draft(id, size, reserve)
     },
     async remove(id) {
+      backups.delete(id)
       // The folder may refuse while the file is being read, which must not spare the other copy.
       const outcomes = await Promise.allSettled(stores.map((store) => store.remove(id)))
       for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
@@ -65,38 +95,5 @@ export function pairedStore(
       return [...new Set([...ids, ...inFolder])]
     },
     room: () => database.room(),
-  }
-}
-
-/** Writes every piece to both drafts. `isDurable` is true once the folder's file suffices. */
-function doubleDraft(
-  inDatabase: Draft,
-  inFolder: Draft,
-  isDurable: () => Promise<boolean>,
-  onFinished: () => void,
-): Draft {
-  const { isNew, unallocated } = inDatabase
-  return {
-    isNew,
-    unallocated,
-    async read(index) {
-      const bytes = await inFolder.read(index)
-      // An earlier attempt may have stored a piece in only one place. It then counts as missing.
-      return isNew || equalBytes(bytes, await inDatabase.read(index)) ? bytes : new Uint8Array(0)
-    },
-    async write(index, bytes) {
-      await inFolder.write(index, bytes)
-      await inDatabase.write(index, bytes)
-    },
-    async finish(digests) {
-      // The folder comes first, so that no reader gets the copy that will be removed.
-      await inFolder.finish(digests)
-      // The timer of another worker may just have removed the copy of a file that took so long.
-      await inDatabase.finish(digests).catch(async (error: unknown) => {
-        if (!(await isDurable())) throw error
-      })
-      onFinished()
-    },
-    close: async () => void (await Promise.all([inFolder.close(), inDatabase.close()])),
   }
 }

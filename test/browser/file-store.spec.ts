@@ -1,9 +1,11 @@
 // Pages and service workers share one file store, which also holds the files of earlier releases.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { JSHandle } from '@playwright/test'
 import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { type OriginStorage, writeStorage } from './origin-storage.ts'
 import type { Stores } from './pages/file-store.ts'
+import { Puppets } from './puppets.ts'
 import { readRecording } from './recordings.ts'
 
 const ENSEMBLE = '0123456789abcdef0123456789abcdef'
@@ -99,5 +101,36 @@ test('both kinds of worker leave the reserve free, and can use the space of a de
     await expect.poll(() => write('a')).toBe('stored')
     expect(await write('b')).toContain('no room for the file')
     await stores.evaluate((all, [one, ensemble]) => all[one].remove(ensemble, 'a'), [kind, ENSEMBLE] as const)
+  }
+})
+
+test("a phone's tab that is stopped while it stores files leaves the files to the other tabs", async ({ server }) => {
+  const puppets = new Puppets(server.origin)
+  await puppets.start()
+  try {
+    const [writer, reader] = [await puppets.open(), await puppets.open()]
+    const open = "import('/test/browser/pages/file-store.ts').then((module) => module.openStores())"
+    for (const { page } of [writer, reader]) await page.evaluate(`${open}.then((all) => { window.stores = all })`)
+    const digest = await writer.page.evaluate(`stores.dedicated.writeAsPhone('${ENSEMBLE}', 'a', 1e6)`)
+    await writer.page.evaluate(`void stores.dedicated.keepWriting('${ENSEMBLE}')`)
+    const useFiles = `(async ({ ids, read, writeAsPhone }, ensemble) => {
+      await Promise.all([ids(ensemble), writeAsPhone(ensemble, 'b', 10)])
+      return read(ensemble, 'a')
+    })(stores.dedicated, '${ENSEMBLE}')`
+    let blocked = 0
+    for (let stop = 0; stop < 16; stop++) {
+      await sleep(200 + 23 * stop)
+      process.kill(writer.pid, 'SIGSTOP')
+      const used = reader.page.evaluate(useFiles)
+      if ((await Promise.race([used, sleep(10_000, 'blocked')])) === 'blocked') blocked++
+      process.kill(writer.pid, 'SIGCONT')
+      // A stop between the start of a transaction and its commit still blocks, which is rare.
+      expect(blocked).toBeLessThan(5)
+      expect(await used).toBe(digest)
+    }
+    console.log(`${blocked} of 16 stops blocked the other tab`)
+  } finally {
+    await puppets.kill()
+    await puppets.end()
   }
 })

@@ -60,15 +60,20 @@ function flushedLength(calls: readonly Call[], time: number): number {
   return length
 }
 
-async function keeperIn(browser: BrowserContext): Promise<Page> {
+async function keeperIn(browser: BrowserContext, device: string): Promise<Page> {
   const page = await browser.newPage()
   await page.goto('/test/browser/pages/blank.html')
+  if (device === 'phone') await page.evaluate("Object.defineProperty(navigator, 'userAgent', { value: 'Android' }), 0")
   await open(page, 'outbox')
   return page
 }
 
-for (const size of [1_200_000, 68_000_000])
-  test(`a file of ${size / 1e6} MB survives a power cut once add has resolved @slow`, async ({
+for (const [size, device] of [
+  [1_200_000, 'laptop'],
+  [1_200_000, 'phone'],
+  [68_000_000, 'laptop'],
+] as const)
+  test(`a file of ${size / 1e6} MB on a ${device} survives a power cut once add has resolved @slow`, async ({
     chromiumHere,
     server,
   }, info) => {
@@ -86,7 +91,7 @@ for (const size of [1_200_000, 68_000_000])
     let resolvedAt: number
     const first = await launchChromium(before, { ...chromiumHere, executablePath: traced }, server.origin)
     try {
-      const page = await keeperIn(first)
+      const page = await keeperIn(first, device)
       await page.evaluate(`document.body.innerHTML = '<input type="file">'`)
       await page.setInputFiles('input', photo)
       resolvedAt = await page.evaluate(async () => {
@@ -112,7 +117,7 @@ for (const size of [1_200_000, 68_000_000])
 
     const second = await launchChromium(after, chromiumHere, server.origin)
     try {
-      const digest = await (await keeperIn(second)).evaluate(async () => {
+      const digest = await (await keeperIn(second, device)).evaluate(async () => {
         const queue = window.keeper.queue('q')
         await queue.worker({
           digest: async (file: Blob) => [

@@ -30,6 +30,7 @@ export interface FilesContext {
   readonly former: EnsembleId | undefined
   /** The random id of the browser profile. */
   readonly browser: string
+  readonly phone: boolean
   readonly replica: Pick<RunningReplica, 'clientConnected' | 'answerOffline' | 'reserve' | 'nodeAt' | 'when'>
   /** Sends an event to the page. */
   readonly post: (event: WorkerEvent) => void
@@ -123,7 +124,7 @@ export interface Running {
   readonly deadSessions: DeadSessionCloser
   /** Runs the replicas of dead tabs while their votes are needed. */
   readonly adoption: Adoption
-  /** Frees the logs of stopped tabs and workers. Null if none can have offered its log. */
+  /** Frees the logs of stopped tabs and workers. */
   readonly takeover: Takeover
   readonly files: TaskFiles | null
   /** Forwards channel messages between pages. */

@@ -12,8 +12,8 @@ import { type FileStore, idsOf } from '../../../src/files/store.ts'
 const hash: Hash = async (bytes) => new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))
 
 /** Each call opens the store again, so that it reads from the disk. */
-const storeOf = (ensemble: string): Promise<FileStore> =>
-  browserFiles(ensemble as EnsembleId, undefined, () => 1_000_000).store()
+const storeOf = (ensemble: string, phone = false): Promise<FileStore> =>
+  browserFiles(ensemble as EnsembleId, undefined, { logReserve: () => 1_000_000, phone }).store()
 
 async function writeTo(store: FileStore, id: string, size: number): Promise<string> {
   const bytes = new Uint8Array(size)
@@ -35,6 +35,16 @@ const calls = {
     if (folder === null) throw new Error('There is no origin private file system.')
     return writeTo(new FolderStore(folder), id, size)
   },
+  /** Stores and removes files of 20 MB without a pause, as a phone does, until the worker ends. */
+  async keepWriting(ensemble: string): Promise<never> {
+    const store = await storeOf(ensemble, true)
+    for (;;) {
+      await writeTo(store, 'f', 20_000_000)
+      await store.remove('f')
+    }
+  },
+  writeAsPhone: async (ensemble: string, id: string, size: number): Promise<string> =>
+    writeTo(await storeOf(ensemble, true), id, size),
   /** Verifies the file's Blob and the pieces that a peer would get, and returns the file's digest. */
   async read(ensemble: string, id: string): Promise<string | null> {
     const file = await (await storeOf(ensemble)).find(id)

@@ -28,7 +28,8 @@ vi.mock('../../../src/storage/room.ts', () => ({
   hasRoom: async (bytes: number) => (await free()) >= bytes,
 }))
 
-const openStore = () => browserFiles('0'.repeat(32) as EnsembleId, undefined, () => 1000).store()
+const openStore = (phone = false) =>
+  browserFiles('0'.repeat(32) as EnsembleId, undefined, { logReserve: () => 1000, phone }).store()
 
 it('a large file keeps its place in the folder when it is resumed', async () => {
   const id = 'a'.repeat(32)
@@ -36,12 +37,23 @@ it('a large file keeps its place in the folder when it is resumed', async () => 
   const store = await openStore()
   quota = 3 * size + 1000
   await (await store.draft(id, size)).close()
-  await (await store.draft(id, size)).close()
-  expect(await folder.files()).toMatchObject([{ name: id }])
-  // Without room for the copy in the database, the file is stored once.
   quota = 1.5 * size
   await (await store.draft(id, size)).close()
+  expect(await folder.files()).toMatchObject([{ name: id }])
+  // Without room for a backup, a new file goes only to the database.
+  await store.remove(id)
+  await (await store.draft(id, size)).close()
   expect(await folder.files()).toEqual([])
+})
+
+it('small files go to the folder only on a phone, and only while there is plenty of space', async () => {
+  quota = 11_000_000
+  await (await (await openStore()).draft('desktop', 1_000_000)).close()
+  const store = await openStore(true)
+  const ids = ['a', 'b', 'c', 'd']
+  for (const id of ids) await (await store.draft(id, 1_000_000)).close()
+  expect((await folder.files()).map(({ name }) => name).toSorted()).toEqual(['a', 'b'])
+  for (const id of ids) await store.remove(id)
 })
 
 it("a file whose space is taken meanwhile leaves the logs' growth and its caller's reserve", async () => {

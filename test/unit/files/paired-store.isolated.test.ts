@@ -1,5 +1,5 @@
 import 'fake-indexeddb/auto'
-import { mkdtempSync } from 'node:fs'
+import { mkdtempSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { afterAll, afterEach, expect, it, vi } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { FolderStore } from '../../../src/files/folder-store.ts'
 import { databaseStore } from '../../../src/files/indexeddb-store.ts'
-import { type Place, pairedStore } from '../../../src/files/paired-store.ts'
+import { type PairParts, type Place, pairedStore } from '../../../src/files/paired-store.ts'
 import { pieceCount, pieceSpan } from '../../../src/files/pieces.ts'
 import { reserveGuard, reservingDraft } from '../../../src/files/reserving-draft.ts'
 import { type Draft, type FileStore, idsOf } from '../../../src/files/store.ts'
@@ -33,7 +33,9 @@ function newBrowser() {
   const name = `paired-${++browsers}`
   const database = () => databaseStore(name, ample)
   const folder = () => new FolderStore(serverFolder(join(top, name)))
-  const worker = (place: Place) => pairedStore(database(), folder(), async () => place)
+  const onDisk = async (id: string) => new Blob([readFileSync(join(top, name, id))])
+  const worker = (place: Place, parts?: Partial<PairParts>) =>
+    pairedStore({ database: database(), folder: folder(), onDisk, placeOf: async () => place, ...parts })
   return { name, database: database(), folder: folder(), worker }
 }
 
@@ -80,7 +82,7 @@ it.each(['its writer', 'another tab'])("%s removes a file's second copy once its
     await idsOf(store)
   }
   await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS - 1)
-  expect(vi.getTimerCount()).toBe(1)
+  expect(vi.getTimerCount()).toBe(who === 'its writer' ? 2 : 1)
   expect(await idsOf(database)).toEqual(['a'])
   await vi.advanceTimersByTimeAsync(1)
   vi.useRealTimers()
@@ -90,28 +92,51 @@ it.each(['its writer', 'another tab'])("%s removes a file's second copy once its
 
 it("the database's copy stays if the one in the folder is incomplete", async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  const { database, folder } = newBrowser()
+  const { database, folder, worker } = newBrowser()
   await (await folder.draft('a', 10)).close()
   await write(database, 'a')
   const lookups = vi.spyOn(folder, 'find')
-  const store = pairedStore(database, folder, async () => 'both')
+  const store = worker('both', { folder })
   await idsOf(store)
   await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS)
   expect(await lookups.mock.results[0]?.value).toBeNull()
   expect((await store.find('a'))?.size).toBe(10)
 })
 
-it.each(['database', 'folder'] as const)('a piece that only the %s has is fetched again', async (place) => {
-  const { worker, [place]: store } = newBrowser()
+it.each([0, 10, 8 * PIECE, 8 * PIECE + 1])('a file of %i bytes is whole after its name was lost', async (size) => {
+  const { worker, folder } = newBrowser()
+  await write(worker('both'), 'a', size)
+  await folder.remove('a')
+  const file = await worker('both').find('a')
+  expect(file?.digests).toEqual(await digestsOf(contentOf(size)))
+  expect(Buffer.compare(await ((await file?.blob()) as Blob).bytes(), contentOf(size))).toBe(0)
+})
+
+it('the backup of a resumed file has the pieces of both attempts', async () => {
+  const { worker, folder } = newBrowser()
+  const bytes = contentOf(2 * PIECE)
   const first = await worker('both').draft('a', 2 * PIECE)
-  await first.write(0, contentOf(PIECE))
+  await first.write(0, bytes.slice(0, PIECE))
   await first.close()
-  const second = await store.draft('a', 2 * PIECE)
-  await second.write(1, contentOf(PIECE))
-  await second.close()
-  const third = await worker('both').draft('a', 2 * PIECE)
-  expect([(await third.read(0)).length, (await third.read(1)).length]).toEqual([PIECE, 0])
-  await third.close()
+  const second = await worker('both').draft('a', 2 * PIECE)
+  await second.write(1, bytes.slice(PIECE))
+  await second.finish(await digestsOf(bytes))
+  await folder.remove('a')
+  const blob = (await (await worker('both').find('a'))?.blob()) as Blob
+  expect(Buffer.compare(await blob.bytes(), bytes)).toBe(0)
+})
+
+it("the choice of a place knows the worker's backups until they or their files are removed", async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const placeOf = vi.fn<PairParts['placeOf']>(async () => 'both')
+  const store = newBrowser().worker('both', { placeOf })
+  await write(store, 'a', 10)
+  await write(store, 'b', 20)
+  await store.remove('a')
+  await write(store, 'c', 40)
+  await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS)
+  await write(store, 'd', 80)
+  expect(placeOf.mock.calls.map(([, , backedUp]) => backedUp)).toEqual([0, 10, 20, 0])
 })
 
 it('a file that continues in the database frees the space that it had reserved in the folder', async () => {
@@ -253,16 +278,31 @@ it('a call fails with the reason if the database stays blocked, and later calls 
   expect(await idsOf(database)).toEqual(['a'])
 })
 
-it("a slow file is complete although maintenance has removed the database's copy just before its end", async () => {
+it('a file that took until its name is durable gets no backup', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const { worker, database } = newBrowser()
-  const size = 40 * PIECE
-  const bytes = contentOf(size)
-  const store = worker('both')
-  const draft = await store.draft('slow', size)
-  for (let i = 0; i < pieceCount(size); i++) await draft.write(i, bytes.slice(...pieceSpan(size, i)))
-  vi.spyOn(performance, 'now').mockReturnValue(performance.now() + NAMED_AFTER_MS)
-  await database.remove('slow')
-  await draft.finish(await digestsOf(bytes))
-  await draft.close()
-  expect((await store.find('slow'))?.size).toBe(size)
+  const draft = await worker('both').draft('slow', 10)
+  await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS)
+  await fill(draft, 10)
+  expect(await idsOf(database)).toEqual([])
+})
+
+it.each([
+  ['fails', () => Promise.reject(new Error('The disk is full.'))],
+  ['is blocked', () => new Promise<void>(() => undefined)],
+])('if its backup %s, a file is finished only when its name is durable', async (_, outcome) => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const { worker, database } = newBrowser()
+  const asked = Promise.withResolvers<void>()
+  vi.spyOn(database, 'backUp').mockImplementation(() => {
+    asked.resolve()
+    return outcome()
+  })
+  const finished = vi.fn()
+  const writing = write(worker('both', { database }), 'a').then(finished)
+  await asked.promise
+  await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS - 1)
+  expect(finished).not.toHaveBeenCalled()
+  await vi.advanceTimersByTimeAsync(1)
+  await writing
 })
