@@ -3,6 +3,7 @@
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { DEVICE_GROUPS_MAX } from '../../src/mesh/lanes.ts'
 import type { Tab } from '../../test/integration/devices/device.ts'
 import { missing } from '../../test/integration/devices/requirements.ts'
 import type { PhotoJob, PhotoResult } from '../../test/simulation/virtual-pool/photo-job.ts'
@@ -18,7 +19,7 @@ const LINE = { roundTrip: 80, mbit: 20 }
 const BROWSERS_LINE = { ...LINE, mbit: 8 }
 
 const PARTS = ['virtual', 'browsers', 'loss']
-const WORDS = [...PARTS, 'origin', 'remote']
+const WORDS = [...PARTS, 'origin', 'remote', 'no-lanes']
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
@@ -28,11 +29,17 @@ function lineOf({ photos, worksAtOrigin }: PhotoJob, { ideal, took, left, ranAtO
   return `${(ideal / took).toFixed(2)}  ${photos} photos, ${origin}: ${times}, each left it ${left.toFixed(2)} times`
 }
 
+/** Takes the Web Locks that stand for a browser's budget of lanes, so that it opens none. */
+function holdLaneBudget(groups: number): void {
+  for (let i = 0; i < groups; i++) void navigator.locks.request(`tabkeeper lanes ${i}`, () => new Promise(() => {}))
+}
+
 /** Runs a job for each entry of `origins`, which says whether the origin has a worker. */
-async function runInBrowsers(loss: number, origins: readonly boolean[]): Promise<void> {
+async function runInBrowsers(loss: number, origins: readonly boolean[], hasLanes: boolean): Promise<void> {
   const target = `target without a worker at the origin: ${loss === 0 ? 0.85 : 0.7}`
   console.log(`In four Chromiums at ${BROWSERS_LINE.mbit} Mbit/s, with ${100 * loss} % of packets lost (${target}):`)
   await withBrowserPool({ ...BROWSERS_LINE, devices: 4, loss }, async (tabs, network) => {
+    if (!hasLanes) for (const tab of tabs) await tab.evaluate(holdLaneBudget, DEVICE_GROUPS_MAX)
     // The last tab may still be loading its scripts and opening its links.
     await sleep(5000)
     const stopWrites = await startWrites(tabs.at(-1) as Tab)
@@ -56,7 +63,7 @@ async function runInBrowsers(loss: number, origins: readonly boolean[]): Promise
 /**
  * Measures jobs with files between devices that are 80 ms apart. The words `virtual`, `browsers` and
  * `loss` after the command choose parts. In browsers, `origin` chooses the job with a worker at the
- * origin, and `remote` the one without.
+ * origin, and `remote` the one without. With `no-lanes`, each link has a single connection.
  */
 export async function benchPoolFiles(): Promise<void> {
   const words = process.argv.slice(3)
@@ -85,7 +92,8 @@ export async function benchPoolFiles(): Promise<void> {
   const lacks = await missing(new Set(['ip', 'python3']))
   if (lacks.length > 0) return console.log(`Nothing is measured in browsers. ${lacks.join(' ')}`)
   const origins = words.includes('origin') === words.includes('remote') ? [true, false] : [words.includes('origin')]
-  if (has('browsers')) await runInBrowsers(0, origins)
-  if (has('loss')) await runInBrowsers(0.01, origins)
+  const hasLanes = !words.includes('no-lanes')
+  if (has('browsers')) await runInBrowsers(0, origins, hasLanes)
+  if (has('loss')) await runInBrowsers(0.01, origins, hasLanes)
   console.log(machine(load, []))
 }

@@ -9,7 +9,7 @@ const GROUP_LANES = 8
 /** A link adds no group once it has this many, whichever side has opened them. */
 const LINK_GROUPS_MAX = 3
 /** The budget of all pages of this origin in the browser. Each group holds one of so many locks. */
-const DEVICE_GROUPS_MAX = 6
+export const DEVICE_GROUPS_MAX = 6
 /** A group is closed unless half of its lanes connect within this many milliseconds. */
 const CONNECT_WITHIN = 10_000
 /** All lanes are closed when they have been unused for this many milliseconds. */
