@@ -155,7 +155,7 @@ export function browserParts({ tellPage, directPort, signal }: KeeperEnd): Omit<
       new ReplicaFiles(context, {
         ...browserFiles(context.ensemble, context.former, {
           logReserve: () => context.replica.reserve,
-          phone: context.phone,
+          mayBeStopped: context.mayBeStopped,
         }),
         clock,
         random,

@@ -19,13 +19,13 @@ const measure = (wanted: number): Promise<number> => freeSpace(wanted, wanted)
 export interface BrowserFacts {
   /** Returns the bytes that files must leave free for the logs. */
   readonly logReserve: () => number
-  /** True where the browser may stop a hidden tab without an event. */
-  readonly phone: boolean
+  /** True where the browser may stop a hidden tab without an event, as on a phone. */
+  readonly mayBeStopped: boolean
 }
 
 /** Returns the rule for where a file is written. docs/decisions/0081 gives the reasons. */
 const placement =
-  (folder: FileStore, { logReserve, phone }: BrowserFacts): PairParts['placeOf'] =>
+  (folder: FileStore, { logReserve, mayBeStopped }: BrowserFacts): PairParts['placeOf'] =>
   async (id, size, backedUp) => {
     if (!hasSyncAccess()) return 'database'
     // Only Chromium is known not to flush the name of a new file in the OPFS.
@@ -33,12 +33,13 @@ const placement =
     // A reader's Blob from the database is assembled in memory, which only suits a small file. And
     // a tab that is stopped while it writes there blocks the files of all tabs.
     const isLarge = size > COPIED_MAX
-    if (!isLarge && !phone) return 'database'
+    if (!isLarge && !mayBeStopped) return 'database'
     // The two copies must leave space for another such file. Small files count together, so that
     // their backups do not crowd out the files that follow.
     if (await hasRoom(3 * (isLarge ? size : size + backedUp) + logReserve())) return 'both'
-    // A resumed file keeps its pieces and its space in the OPFS.
-    return isLarge && (await idsOf(folder)).includes(id) ? 'both' : 'database'
+    // A resumed file has its space in the OPFS, and needs only the backup.
+    const isResumed = isLarge && (await idsOf(folder)).includes(id)
+    return isResumed && (await hasRoom(size + logReserve())) ? 'both' : 'database'
   }
 
 /**

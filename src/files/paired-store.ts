@@ -45,18 +45,28 @@ export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): F
     const named = wait(NAMED_AFTER_MS).then(() => {
       isNamed = true
     })
-    const backUp = async (digests: Uint8Array<ArrayBuffer>): Promise<void> =>
-      database.backUp(id, (await onDisk(id)).slice(0, size), digests, reserve)
+    const backUp = async (digests: Uint8Array<ArrayBuffer>): Promise<void> => {
+      try {
+        await database.backUp(id, (await onDisk(id)).slice(0, size), digests, reserve)
+      } catch (error) {
+        await database.remove(id)
+        throw error
+      }
+    }
+    let unallocated = size
     return {
       isNew: draft.isNew,
+      unallocated: () => unallocated,
       read: (index) => draft.read(index),
       write: (index, bytes) => draft.write(index, bytes),
       async finish(digests) {
-        await draft.finish(digests)
-        // If the database is full or blocked, waiting for the name is slower, but just as safe.
+        // The backup comes first, because a file that can be found counts as durable. If the
+        // database is full or blocked, waiting for the name is slower, but just as safe.
         if (!isNamed) await Promise.any([backUp(digests), named])
+        await draft.finish(digests)
       },
       close() {
+        unallocated = 0
         removeCopyLater(id)
         return draft.close()
       },

@@ -128,6 +128,8 @@ test("a phone's tab that is stopped while it stores files leaves the files to th
       expect(blocked).toBeLessThan(5)
       expect(await used).toBe(digest)
     }
+    const rounds = (): Promise<number> => writer.page.evaluate('stores.dedicated.rounds()') as Promise<number>
+    await expect.poll(rounds).toBeGreaterThan(await rounds())
     console.log(`${blocked} of 16 stops blocked the other tab`)
   } finally {
     await puppets.kill()

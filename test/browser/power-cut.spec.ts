@@ -14,6 +14,8 @@ import {
 } from 'node:fs'
 import { join, relative } from 'node:path'
 import type { BrowserContext } from '@playwright/test'
+import { LIMITS } from '../../src/base/limits.ts'
+import { COPIED_MAX } from '../../src/files/store.ts'
 import { launchChromium } from './chromium.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open } from './in-page.ts'
@@ -114,6 +116,11 @@ for (const [size, device] of [
     }
     // The trace has seen the file being written.
     expect(flushed).toBeGreaterThan(size)
+    const inFileSystem = callsIn(traces).filter(
+      ({ name, path }) => name.includes('write') && path.includes('/File System/'),
+    )
+    const hasBackup = device === 'phone' || size > COPIED_MAX
+    expect(inFileSystem.some(({ bytes }) => bytes === LIMITS.filePieceBytes)).toBe(hasBackup)
 
     const second = await launchChromium(after, chromiumHere, server.origin)
     try {

@@ -30,7 +30,8 @@ export interface FilesContext {
   readonly former: EnsembleId | undefined
   /** The random id of the browser profile. */
   readonly browser: string
-  readonly phone: boolean
+  /** See `StartOptions.mayBeStopped`. */
+  readonly mayBeStopped: boolean
   readonly replica: Pick<RunningReplica, 'clientConnected' | 'answerOffline' | 'reserve' | 'nodeAt' | 'when'>
   /** Sends an event to the page. */
   readonly post: (event: WorkerEvent) => void

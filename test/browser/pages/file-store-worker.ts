@@ -12,8 +12,8 @@ import { type FileStore, idsOf } from '../../../src/files/store.ts'
 const hash: Hash = async (bytes) => new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))
 
 /** Each call opens the store again, so that it reads from the disk. */
-const storeOf = (ensemble: string, phone = false): Promise<FileStore> =>
-  browserFiles(ensemble as EnsembleId, undefined, { logReserve: () => 1_000_000, phone }).store()
+const storeOf = (ensemble: string, mayBeStopped = false): Promise<FileStore> =>
+  browserFiles(ensemble as EnsembleId, undefined, { logReserve: () => 1_000_000, mayBeStopped }).store()
 
 async function writeTo(store: FileStore, id: string, size: number): Promise<string> {
   const bytes = new Uint8Array(size)
@@ -24,6 +24,8 @@ async function writeTo(store: FileStore, id: string, size: number): Promise<stri
     await hash(await copyIntoStore(id, { bytes, size, type: '' }, store, hash, signal, ignore, async () => undefined)),
   )
 }
+
+let rounds = 0
 
 const calls = {
   /** Stores random bytes, and returns their digest. */
@@ -41,8 +43,11 @@ const calls = {
     for (;;) {
       await writeTo(store, 'f', 20_000_000)
       await store.remove('f')
+      rounds++
     }
   },
+  /** How many files `keepWriting` has stored. */
+  rounds: (): number => rounds,
   writeAsPhone: async (ensemble: string, id: string, size: number): Promise<string> =>
     writeTo(await storeOf(ensemble, true), id, size),
   /** Verifies the file's Blob and the pieces that a peer would get, and returns the file's digest. */

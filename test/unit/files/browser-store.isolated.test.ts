@@ -28,8 +28,8 @@ vi.mock('../../../src/storage/room.ts', () => ({
   hasRoom: async (bytes: number) => (await free()) >= bytes,
 }))
 
-const openStore = (phone = false) =>
-  browserFiles('0'.repeat(32) as EnsembleId, undefined, { logReserve: () => 1000, phone }).store()
+const openStore = (mayBeStopped = false) =>
+  browserFiles('0'.repeat(32) as EnsembleId, undefined, { logReserve: () => 1000, mayBeStopped }).store()
 
 it('a large file keeps its place in the folder when it is resumed', async () => {
   const id = 'a'.repeat(32)
@@ -37,11 +37,10 @@ it('a large file keeps its place in the folder when it is resumed', async () => 
   const store = await openStore()
   quota = 3 * size + 1000
   await (await store.draft(id, size)).close()
-  quota = 1.5 * size
   await (await store.draft(id, size)).close()
   expect(await folder.files()).toMatchObject([{ name: id }])
-  // Without room for a backup, a new file goes only to the database.
-  await store.remove(id)
+  // Without room for the backup, the file is stored once.
+  quota = 1.5 * size
   await (await store.draft(id, size)).close()
   expect(await folder.files()).toEqual([])
 })

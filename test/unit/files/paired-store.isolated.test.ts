@@ -207,6 +207,17 @@ it('the space that an open draft has yet to take is not promised to another one'
   await expect(draft('b', 5_000_000)).resolves.toMatchObject({ isNew: true })
 })
 
+it("the space for a draft's backup is not promised to another file", async () => {
+  const draft = reservingDraft(
+    newBrowser().worker('both'),
+    async () => 10_000_000,
+    () => 0,
+  )
+  const first = await draft('a', 5_000_000)
+  await expect(draft('b', 5_000_000)).rejects.toMatchObject({ code: 'QuotaExceeded' })
+  await first.close()
+})
+
 it('a resumed draft needs room for its missing pieces besides the reserves', async () => {
   const { database } = newBrowser()
   const first = await database.draft('a', 3 * PIECE)
@@ -303,6 +314,7 @@ it.each([
   await asked.promise
   await vi.advanceTimersByTimeAsync(NAMED_AFTER_MS - 1)
   expect(finished).not.toHaveBeenCalled()
+  expect(await worker('both').find('a', 'lookup')).toBeNull()
   await vi.advanceTimersByTimeAsync(1)
   await writing
 })
