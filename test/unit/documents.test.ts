@@ -19,6 +19,7 @@ const documents = [
   'README.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',
+  'bench/README.md',
   'demo/README.md',
   'examples/README.md',
   'scripts/README.md',
