@@ -18,6 +18,8 @@ export interface AlbumPhoto {
   readonly path: string
   readonly hash: string | undefined
   readonly state: 'stored' | 'failed' | 'missing'
+  /** The earlier photos that this one was chosen to replace. */
+  readonly replaces?: readonly Replacement[] | undefined
 }
 
 /** Returns whether both paths name one file, which was chosen with more or fewer of its folders. */
@@ -25,25 +27,35 @@ const isSameFile = (a: string, b: string): boolean => `/${a}`.endsWith(`/${b}`) 
 
 const nameOf = (path: string) => path.split('/').at(-1)
 
+const keyOf = ({ id, index }: { readonly id: string; readonly index: number }) => `${id} ${index}`
+
 /**
  * Returns the chosen photos that the album lacks, and what they replace. `differing` has the paths
- * of the replaced photos with another content, which need the user's consent.
+ * of the replaced photos with another content, which need the user's consent. A replacement that
+ * is still pending counts as done, so the last choice wins.
  */
 export function planAdding(album: readonly AlbumPhoto[], chosen: readonly Entry[], { keepBoth = false } = {}) {
   const byName = Map.groupBy(album, ({ path }) => nameOf(path))
   const namesakesOf = ([path]: Entry) => byName.get(nameOf(path))?.filter((old) => isSameFile(old.path, path)) ?? []
   const copiesOf = (photo: Entry) => namesakesOf(photo).filter(({ hash }) => hash === photo[2])
+  const byKey = new Map(album.map((old) => [keyOf(old), old]))
+  const pendingOf = (newer: AlbumPhoto) =>
+    hasFailed(newer) ? [] : (newer.replaces ?? []).flatMap((old) => byKey.get(keyOf(old)) ?? [])
+  const outgoing = new Set(album.flatMap(pendingOf))
   const chosenAgain = new Set(chosen.flatMap(copiesOf))
   const photos: Entry[] = []
   const replaces: Replacement[] = []
   const differing = new Set<string>()
   for (const photo of chosen) {
     const copies = copiesOf(photo)
-    const others = keepBoth ? [] : namesakesOf(photo).filter((old) => !chosenAgain.has(old))
+    const staying = copies.filter((old) => !outgoing.has(old))
+    const others = keepBoth ? [] : namesakesOf(photo).filter((old) => !chosenAgain.has(old) && !outgoing.has(old))
     // A photo that the album has is added again only to replace a bad version of it.
-    const outdated = copies.length > 0 ? others.filter(hasFailed) : versionsOf(photo, others)
-    if (outdated.length === 0 && copies.some(({ state }) => state !== 'missing')) continue
-    for (const { id, index } of [...copies, ...outdated]) replaces.push({ by: photos.length, id, index })
+    const outdated = staying.length > 0 ? others.filter(hasFailed) : versionsOf(photo, others)
+    if (outdated.length === 0 && staying.some(({ state }) => state !== 'missing')) continue
+    // The photo takes over their pending replacements, because those may still fail.
+    const replaced = new Set([...copies, ...outdated].flatMap((old) => [old, ...pendingOf(old)]))
+    for (const { id, index } of replaced) replaces.push({ by: photos.length, id, index })
     for (const { path } of outdated) differing.add(path)
     photos.push(photo)
   }
@@ -85,13 +97,13 @@ export async function* withoutReplaced<Photo extends { readonly id: string; read
   photos: AsyncIterable<Photo>,
 ): AsyncGenerator<Photo> {
   const links = album.flatMap(({ id, shared }) =>
-    (shared?.replaces ?? []).map((one) => ({ newer: `${id} ${one.by}`, older: `${one.id} ${one.index}` })),
+    (shared?.replaces ?? []).map((one) => ({ newer: `${id} ${one.by}`, older: keyOf(one) })),
   )
   const byNewer = Map.groupBy(links, ({ newer }) => newer)
   const replaceable = new Set(links.map(({ older }) => older))
   const held = new Map<string, Photo>()
   for await (const photo of photos) {
-    const key = `${photo.id} ${photo.index}`
+    const key = keyOf(photo)
     for (const { older } of byNewer.get(key) ?? []) held.delete(older)
     if (replaceable.has(key)) held.set(key, photo)
     else yield photo

@@ -210,6 +210,29 @@ test('the photo converter keeps a photo until its replacement is converted, and 
   expect([...(await downloadWhole(page)).keys()]).toEqual(['a.webp', 'a (2).webp'])
 })
 
+test('the photo converter ends with the last choice, also while a replacement is pending', async ({
+  applications,
+  openPage,
+}) => {
+  const page = await openPage(`${applications}/examples/convert-photos/`)
+  const status = page.getByRole('status')
+  const input = page.getByLabel('Choose photos')
+  await input.setInputFiles(await photo('a.jpg', 1, 10))
+  await expect(status).toContainText('1 of 1 photos converted.')
+  await page.getByLabel('Convert on this device').uncheck()
+  page.on('dialog', (dialog) => void dialog.accept())
+  for (const [at, width] of [20, 30, 10].entries()) {
+    await input.setInputFiles(await photo('a.jpg', 1, width))
+    await expect(status).toContainText(new RegExp(`1 of ${at + 2} .*so you can reload`))
+  }
+  await page.getByLabel('Convert on this device').check()
+  await expect(status).toContainText('1 of 1 photos converted.')
+  const files = await downloadWhole(page)
+  expect([...files.keys()]).toEqual(['a.webp'])
+  const { width } = await sharp((await photo('a.jpg', 1, 10)).buffer).metadata()
+  expect(await sharp(files.get('a.webp')).metadata()).toMatchObject({ width })
+})
+
 test('the photo converter obeys Pause and Clear while it reads files', async ({ applications, openPage }) => {
   const page = await openPage(`${applications}/examples/convert-photos/`)
   const status = page.getByRole('status')

@@ -42,6 +42,46 @@ test('a photo that was never stored is added again without a question', () => {
   expect(plan).toMatchObject({ replaces: [{ by: 0, id: 'old', index: 0 }], differing: [] })
 })
 
+/** Returns the album after these versions of a.jpg were chosen and confirmed, each as a job. */
+function afterChoosing(...hashes: string[]): AlbumPhoto[] {
+  const album: AlbumPhoto[] = []
+  for (const hash of hashes) {
+    const { photos, replaces } = planAdding(album, [entry('a.jpg', hash)])
+    if (photos.length > 0)
+      album.push({ id: `${album.length}`, index: 0, path: 'a.jpg', hash, state: 'stored', replaces })
+  }
+  return album
+}
+
+/** Returns the versions in a download, if all but the `bad` one are converted. */
+async function downloadOf(album: AlbumPhoto[], bad?: string) {
+  async function* photos() {
+    yield* album.filter(({ hash }) => hash !== bad)
+  }
+  const jobs = album.map(({ id, replaces = [] }) => ({ id, shared: { replaces } }))
+  const saved = []
+  for await (const { hash } of withoutReplaced(jobs, photos())) saved.push(hash)
+  return saved
+}
+
+test.each(['third', 'original'])('the last choice wins while a replacement is pending: %s', async (last) => {
+  expect(planAdding(afterChoosing('original', 'edit'), [entry('a.jpg', last)]).differing).toEqual(['a.jpg'])
+  const album = afterChoosing('original', 'edit', last)
+  expect(await downloadOf(album)).toEqual([last])
+  expect(await downloadOf(album, 'edit')).toEqual([last])
+  expect(planAdding(album, [entry('a.jpg', last)]).photos).toEqual([])
+  expect(await downloadOf(afterChoosing('original', 'edit', last, 'edit'))).toEqual(['edit'])
+})
+
+test('a bad file removes nothing while a replacement is pending', async () => {
+  expect(await downloadOf(afterChoosing('original', 'edit', 'bad'), 'bad')).toEqual(['edit'])
+})
+
+test('the original is kept beside its pending replacement on request', () => {
+  const plan = planAdding(afterChoosing('original', 'edit'), [entry('a.jpg', 'original')], { keepBoth: true })
+  expect(plan.replaces).toEqual([{ by: 0, id: '0', index: 0 }])
+})
+
 const REPLACES = [0, 1].map((index) => ({ by: index, id: 'old', index }))
 
 test.each([
