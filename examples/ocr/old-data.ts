@@ -1,6 +1,6 @@
 // STORED(0.7): reads what that release of this tool has stored. A new application needs none of it.
 import type { Keeper } from 'tabkeeper'
-import { isDoubtful, isScan, type Pages, type Scan } from './page.ts'
+import { isDoubtful, isScan, type Pages, type Scan, STAMP_LENGTH } from './page.ts'
 import type { Source } from './sources.ts'
 
 /** Its jobs have no `meta`. Each has a node below this one instead. */
@@ -31,8 +31,8 @@ export async function withoutNeedlessLayers(original: Blob, pages: Pages): Promi
   try {
     const kept = []
     for (const [at, page] of pages.entries()) {
-      const text = await pdf.text(at + 1)
-      const needsLayer = page && isScan(text, page) && (text === '' || !isDoubtful(page))
+      const { text } = await pdf.text(at + 1)
+      const needsLayer = page && text.length < STAMP_LENGTH && isScan(text, page) && (text === '' || !isDoubtful(page))
       kept.push(needsLayer ? page : undefined)
     }
     return kept

@@ -43,12 +43,12 @@ const CONFIDENCE_MIN = 70
 export const isDoubtful = ({ text, confidence = 100 }: Page): boolean =>
   text.trim() !== '' && confidence < CONFIDENCE_MIN
 
-/** A text with fewer characters may be only a stamp, a header or a page number on a scan. */
+/** A text with fewer characters may be only a stamp or a page number, whatever the page shows. */
 export const STAMP_LENGTH = 200
 
 /** Returns whether a page is a scan, given its own text and what was recognized in its picture. */
 export const isScan = (ownText: string, recognized: Page): boolean =>
-  ownText === '' || (ownText.length < STAMP_LENGTH && recognized.text.length > 1.5 * ownText.length + 5)
+  ownText === '' || recognized.text.length > ownText.length + Math.min(ownText.length, STAMP_LENGTH) / 2 + 5
 
 export function isPage(value: unknown): value is Page {
   const { text, hasOwnText, jpeg, layer, width, height, confidence = 0 } = Object(value)

@@ -3,6 +3,7 @@ import { getDocument, PDFDataRangeTransport, type PDFPageProxy, PDFWorker } from
 import workerUrl from 'pdfjs-dist/legacy/build/pdf.worker.min.mjs?url'
 import jbig2Url from 'pdfjs-dist/wasm/jbig2.wasm?url'
 import openjpegUrl from 'pdfjs-dist/wasm/openjpeg.wasm?url'
+import { areaOf, hasInvisibleText, imageAreaOf, type Operators } from './coverage.ts'
 import { download } from './download.ts'
 import type { Picture } from './page.ts'
 import { DPI, pictureOf } from './picture.ts'
@@ -28,13 +29,25 @@ interface Rendered {
   readonly picture: Picture
   /** True if the picture lacks an image that could not be decoded. */
   readonly isDamaged: boolean
+  /** The area of the images, as a share of the page. */
+  readonly imageCoverage: number
+  /** True if the page has invisible text, as a scan has that was recognized before. */
+  readonly hasTextLayer: boolean
 }
+
+interface OwnText {
+  readonly text: string
+  /** The area of the text, as a share of the page. */
+  readonly textCoverage: number
+}
+
+const NO_TEXT: OwnText = { text: '', textCoverage: 0 }
 
 /** The first page has the number 1. */
 export interface Pdf {
   readonly pages: number
   /** Resolves with the page's own text, which is empty for a scan. */
-  text(number: number): Promise<string>
+  text(number: number): Promise<OwnText>
   /** Resolves with null if the file lacks the page. */
   render(number: number): Promise<Rendered | null>
   close(): void
@@ -109,23 +122,38 @@ class FileRanges extends PDFDataRangeTransport {
   }
 }
 
-async function textOf(page: PDFPageProxy): Promise<string> {
+async function textOf(page: PDFPageProxy): Promise<OwnText> {
   let text = ''
-  function write({ items }: { items: readonly { str: string; hasEOL: boolean }[] }) {
-    for (const { str, hasEOL } of items) text += hasEOL ? `${str}\n` : str
+  let area = 0
+  function write({ items }: { items: readonly { str: string; hasEOL: boolean; width: number; height: number }[] }) {
+    for (const { str, hasEOL, width, height } of items) {
+      text += hasEOL ? `${str}\n` : str
+      area += width * height
+    }
   }
   // `getTextContent` iterates over this stream, which Safari cannot do.
   await page.streamTextContent().pipeTo(new WritableStream({ write }))
-  return text.trim() === '' ? '' : `${text.trimEnd()}\n`
+  return text.trim() === '' ? NO_TEXT : { text: `${text.trimEnd()}\n`, textCoverage: area / areaOf(page) }
 }
 
 async function render(page: PDFPageProxy): Promise<Rendered> {
   const { width, height } = page.getViewport({ scale: 1 })
   let isDamaged = false
+  let operators: Operators = { fnArray: [], argsArray: [] }
+  // This filter only keeps the list, because `getOperatorList` would decode the images again.
+  function operationsFilter(_: number, list: Operators) {
+    operators = list
+    return true
+  }
   const picture = await pictureOf(width, height, DPI / 72, async (canvas) => {
     const viewport = page.getViewport({ scale: canvas.width / width })
     // For a screen, pdf.js would wait for the animation frames of a window.
-    const task = page.render({ canvas: canvas as unknown as HTMLCanvasElement, viewport, intent: 'print' })
+    const task = page.render({
+      canvas: canvas as unknown as HTMLCanvasElement,
+      viewport,
+      intent: 'print',
+      operationsFilter,
+    })
     // pdf.js leaves out an image that it cannot decode, and lists it as null while it draws.
     task.onContinue = (proceed: () => void) => {
       isDamaged ||= [...page.objs].some(([, image]) => image === null)
@@ -133,7 +161,12 @@ async function render(page: PDFPageProxy): Promise<Rendered> {
     }
     await task.promise
   })
-  return { picture, isDamaged }
+  return {
+    picture,
+    isDamaged,
+    imageCoverage: imageAreaOf(operators) / areaOf(page),
+    hasTextLayer: hasInvisibleText(operators),
+  }
 }
 
 /** Rejects with pdf.js's `PasswordException` or `InvalidPDFException` if the file is the cause. */
@@ -158,7 +191,7 @@ export async function openPdf(file: Blob): Promise<Pdf> {
     const pdf = await range.guard(loading.promise)
     return {
       pages: pdf.numPages,
-      text: (number) => range.guard(pdf.getPage(number).then(textOf, () => '')),
+      text: (number) => range.guard(pdf.getPage(number).then(textOf, () => NO_TEXT)),
       render: (number) => range.guard(pdf.getPage(number).then(render, () => null)),
       close,
     }

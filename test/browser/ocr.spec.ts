@@ -6,11 +6,17 @@ import {
   degrees,
   endText,
   moveText,
+  PDFBool,
   PDFDocument,
   PDFHexString,
+  PDFName,
+  PDFStream,
   PDFString,
+  scale,
   setFontAndSize,
+  setTextRenderingMode,
   showText,
+  TextRenderingMode,
 } from 'pdf-lib'
 import sharp from 'sharp'
 import { recordedSince } from '../fixtures/recordings.ts'
@@ -259,6 +265,42 @@ test('the OCR tool adds text to the original, flags a doubtful page, and gives t
   await press(page, 'Download searchable PDF')
   await expect(page.getByRole('alert')).toContainText('it is protected against changes')
   expect(readFileSync(await download(page, 'Download text'), 'utf8')).toContain('sheet 1 of')
+})
+
+test('the OCR tool reads a scan with a long footer, unless it has a text layer', async ({ ocrTool, page }) => {
+  const lines = 'Harbour office opens at seven\nand the market closes at noon\n'.repeat(3)
+  const footer = 'This copy was made for the records of the town and is not for sale.\n'.repeat(4)
+  const size: [number, number] = [300, 400]
+  const file = await PDFDocument.create()
+  for (const kind of ['image', 'mask', 'layer', 'typed']) {
+    const sheet = kind === 'typed' ? file.addPage(size) : addScannedPage(file, await printed(lines, size))
+    if (kind !== 'typed') sheet.pushOperators(scale(1 / sheet.getWidth(), 1 / sheet.getHeight()))
+    if (kind === 'mask') {
+      const [image] = sheet.node.normalizedEntries().XObject.values()
+      const { dict } = file.context.lookup(image, PDFStream)
+      dict.delete(PDFName.of('ColorSpace'))
+      dict.set(PDFName.of('ImageMask'), PDFBool.True)
+    }
+    sheet.drawText(footer, { x: 20, y: 60, size: 8, lineHeight: 11 })
+    if (kind === 'layer') {
+      sheet.pushOperators(setTextRenderingMode(TextRenderingMode.Invisible))
+      sheet.drawText('Recognized before', { x: 40, y: 350, size: 11 })
+    }
+  }
+  const original = Buffer.from(await file.save())
+  await prepare(page)
+  await page.goto(ocrTool)
+  await page.getByLabel('Choose files').setInputFiles(pdf('footer.pdf', original))
+  await expect(page.getByRole('status')).toContainText('4 of 4 pages read.')
+  await expect(page.locator('.pages li')).toContainText([
+    /^Page 1Harbour office/,
+    /^Page 2Harbour office/,
+    /already has text.*Recognized before/s,
+    /already has text/,
+  ])
+  const searchable = readFileSync(await download(page, 'Download searchable PDF'))
+  for (const number of [1, 2]) expect(placesOf(searchable, number).map(({ word }) => word)).toContain('Harbour')
+  for (const number of [3, 4]) expect(placesOf(searchable, number)).toEqual(placesOf(original, number))
 })
 
 test('the OCR tool reads its sample, but not while the browser scrambles canvases @slow', async ({ ocrTool, tabs }) => {
