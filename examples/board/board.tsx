@@ -1,7 +1,7 @@
 // Lays out one board.
 import { useEffect, useState } from 'react'
 import { useKeeperState, useValue } from 'tabkeeper/react'
-import { offerReload } from '../common/reload.ts'
+import { offerReload, reloadOnPastedLink } from '../common/reload.ts'
 import { Boards, RemoveBoard, useRemembered } from './boards.tsx'
 import { Columns } from './cards.tsx'
 import { Editor } from './editor.tsx'
@@ -13,6 +13,7 @@ import { Report } from './report.tsx'
 export function Board({ name }: { readonly name: string }) {
   const { keeper, state, notice, error } = useKeeperState()
   useEffect(() => offerReload(error ?? notice), [error, notice])
+  useEffect(() => (error || state === 'closed' ? reloadOnPastedLink() : undefined), [error, state])
   const isOutdated = notice?.code === 'UpdateNeeded'
   const [title, setTitle, titleStatus] = useValue('/title', '')
   const [me, rename] = useMe()

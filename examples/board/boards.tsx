@@ -2,6 +2,7 @@
 // remembers each board's secret, and this file remembers which boards there are.
 import { useEffect } from 'react'
 import { Keeper, KeeperError } from 'tabkeeper'
+import { reloadOnPastedLink } from '../common/reload.ts'
 import { namesBelow, read, remove, useStored, write } from './stored.ts'
 import { unsentPrefix } from './unsent.ts'
 import { useAction } from './use-action.ts'
@@ -78,10 +79,7 @@ export function Boards({ current }: { readonly current: string | null }) {
 }
 
 export function UnknownBoard() {
-  // The link differs from this address only after the #, so the browser would not load it.
-  useEffect(() => {
-    window.onhashchange = () => location.reload()
-  }, [])
+  useEffect(reloadOnPastedLink, [])
   return (
     <>
       <Boards current={null} />

@@ -7,7 +7,7 @@ import { Action } from './action.tsx'
 import { deviceName } from './devices.tsx'
 import { useFitness } from './fitness.ts'
 import { RecoveryFailure, RecoveryOffer, recover, takeRecoveryRequest } from './recovery.tsx'
-import { offerReload } from './reload.ts'
+import { offerReload, reloadOnPastedLink } from './reload.ts'
 import { count, NOTICES } from './status.ts'
 import { type Tool, ToolContext, useTool } from './tool.ts'
 
@@ -15,8 +15,9 @@ type Content = ComponentType<{ keeper: Keeper }>
 
 function Member({ Content }: { Content: Content }) {
   const { words } = useTool()
-  const { keeper, notice, error } = useKeeperState()
+  const { keeper, state, notice, error } = useKeeperState()
   useEffect(() => offerReload(error ?? notice), [error, notice])
+  useEffect(() => (error || state === 'closed' ? reloadOnPastedLink() : undefined), [error, state])
   if (notice?.code === 'UpdateNeeded') return <p className="card">Reload this page to see your {words.files}.</p>
   const ensemble = error instanceof KeeperError && error.code === 'WrongSecret' && error.ensemble
   if (ensemble)
@@ -43,6 +44,7 @@ function Volunteer() {
   const { isFit, problem } = useFitness()
   const { connected, done, ended, notice, error } = useWorkFor(isFit ? location.href : null, startWorker, options)
   useEffect(() => offerReload(error ?? notice), [error, notice])
+  useEffect(reloadOnPastedLink, [])
   if (problem) return <p role="alert">{problem}</p>
   return (
     <div className="card">

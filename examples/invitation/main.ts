@@ -1,6 +1,6 @@
 // Each visitor has a note of their own, and shares it with those who get the link.
 import { Keeper } from 'tabkeeper'
-import { offerReload } from '../common/reload.ts'
+import { offerReload, reloadOnPastedLink } from '../common/reload.ts'
 import { bindNote } from './note.ts'
 
 const note = document.querySelector('textarea')!
@@ -35,4 +35,6 @@ try {
 } catch (error) {
   say(String(error))
   offerReload(error)
+  // If the note has opened, Tabkeeper follows a pasted link itself.
+  if (note.disabled) reloadOnPastedLink()
 }

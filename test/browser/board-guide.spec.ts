@@ -90,6 +90,25 @@ async function addCard(page: Page, name: string, title: string): Promise<void> {
   await expect(column(page, name).getByRole('button', { name: title })).toBeVisible()
 }
 
+async function openIncomplete(page: Page, link: string): Promise<void> {
+  await page.goto(link.slice(0, link.indexOf('#') + 40))
+  await expect(page.getByRole('alert')).toContainText('This link is incomplete')
+}
+
+test('the whole link opens a board in the tab where a part of it has failed', async ({ applications, browsers }) => {
+  const [ann, bob] = (await browsers(2)) as [Page, Page]
+  await ann.goto(`${applications}/examples/board/`)
+  await addCard(ann, 'To do', 'Draw a logo')
+  await ann.getByRole('button', { name: 'Invite' }).click()
+  await ann.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+  await ann.getByRole('button', { name: 'Copy the link' }).click()
+  await ann.getByRole('button', { name: 'Copied' }).waitFor()
+  const link = await ann.evaluate(() => navigator.clipboard.readText())
+  await openIncomplete(bob, link)
+  await bob.goto(link)
+  await expect(card(bob, 'Draw a logo')).toBeVisible()
+})
+
 test('the example is shared by a link, and has people, locks, tasks and several boards', async ({
   applications,
   browsers,
@@ -108,8 +127,7 @@ test('the example is shared by a link, and has people, locks, tasks and several 
   const link = await ann.evaluate(() => navigator.clipboard.readText())
 
   await test.step('neither the address nor a part of the link opens an empty board', async () => {
-    await bob.goto(link.slice(0, link.indexOf('#') + 40))
-    await expect(bob.getByRole('alert')).toContainText('This link is incomplete')
+    await openIncomplete(bob, link)
     await bob.goto(ann.url())
     await expect(bob.getByRole('heading')).toHaveText('This board is not in this browser')
     await expect(bob.getByRole('textbox')).toHaveCount(0)

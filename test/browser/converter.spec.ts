@@ -233,6 +233,23 @@ test('the photo converter ends with the last choice, also while a replacement is
   expect(await sharp(files.get('a.webp')).metadata()).toMatchObject({ width })
 })
 
+test('the photo converter opens the whole link in the tab where a part of it has failed', async ({
+  applications,
+  browsers,
+}) => {
+  const [laptop, phone] = (await browsers(2)) as [Page, Page]
+  async function openInTwoAttempts(link: string) {
+    await phone.goto(link.slice(0, link.indexOf('#') + 40))
+    await expect(phone.getByRole('alert')).toContainText(/invitation/i)
+    await phone.goto(link)
+  }
+  await laptop.goto(`${applications}/examples/convert-photos/`)
+  await openInTwoAttempts(await linkFrom(laptop, 'Add a volunteer', /volunteer#/))
+  await expect(laptop.getByRole('list', { name: 'Volunteers' })).toContainText('connected')
+  await openInTwoAttempts(await linkFrom(laptop, 'Add a device', /\/#tabkeeper=/))
+  await expect(phone.getByLabel('Choose photos')).toBeVisible()
+})
+
 test('the photo converter obeys Pause and Clear while it reads files', async ({ applications, openPage }) => {
   const page = await openPage(`${applications}/examples/convert-photos/`)
   const status = page.getByRole('status')

@@ -90,7 +90,11 @@ test('invitation: another browser opens the link, and both write the note', asyn
   await a.goto(`${applications}/examples/invitation/`)
   await expect(a.locator('#link')).toHaveValue(/#tabkeeper=/)
   await a.locator('textarea').fill('<i>from a</i>')
-  await b.goto(await a.locator('#link').inputValue())
+  const link = await a.locator('#link').inputValue()
+  // The whole link works in the tab where a part of it has failed.
+  await b.goto(link.slice(0, link.indexOf('#') + 40))
+  await expect(b.locator('#status')).toContainText('Error')
+  await b.goto(link)
   await expect(b.locator('textarea')).toHaveValue('<i>from a</i>')
   await b.locator('textarea').fill('from b')
   await expect(a.locator('textarea')).toHaveValue('from b')
