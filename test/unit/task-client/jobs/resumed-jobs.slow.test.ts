@@ -93,7 +93,9 @@ test('a second call adds the files that were unreadable, and no others', async (
   await tabs.until(here.queue.worker({ size }))
   const first = await tabs.until(here.queue.map('size', [photo('a'), gone], { id: 'j' }))
   await tabs.until(first.added)
-  expect(await tabs.until(first.failures())).toMatchObject([{ index: 1, failure: { name: 'UnreadableInput' } }])
+  expect(await tabs.until(first.failures())).toMatchObject([
+    { index: 1, failure: { name: 'UnreadableInput', file: gone.name } },
+  ])
   const second = await tabs.until(here.queue.map('size', [photo('a'), photo('bb')], { id: 'j' }))
   expect([await tabs.until(second.result()), size.mock.calls.length]).toEqual([[1, 2], 2])
 })
