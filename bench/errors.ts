@@ -1,4 +1,5 @@
 // What retried HTTP errors cost in runners, each of which is replaced after its handler has thrown.
+// The handlers load no model.
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

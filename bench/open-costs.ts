@@ -1,4 +1,8 @@
 // What the library costs a page: reloads of a used profile, twenty tabs, idle CPU and tasks.
+//
+// Tabkeeper and plain Web Locks take turns in one headless Chromium, without a signaling server.
+// All tabs but one report that they are hidden. CPU time is the whole browser's. A write is the
+// median of five series of 300, and the other figures are single measurements.
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Page } from 'puppeteer-core'

@@ -2,6 +2,10 @@
 // time each. They have been open for a minute. Of three, a follower adds the tasks. BullMQ 6.7 uses
 // Redis 7.0.15, with the producer and five workers of concurrency 32 in one Node process.
 //
+// The guarantees differ. A quorum of tabs stores a task before `add` resolves, and its completion
+// before the result is returned. It runs at least once and completes exactly once. A job of BullMQ
+// runs at least once, and a stalled run that has lost its lock cannot complete it.
+//
 // Without numbers of tabs, the command also measures a task's CPU time without browser and disk,
 // and whether it grows while up to 100,000 tasks wait.
 import { loadavg } from 'node:os'
