@@ -109,7 +109,8 @@ it.each([0, 10, 8 * PIECE, 8 * PIECE + 1])('a file of %i bytes is whole after it
   await folder.remove('a')
   const file = await worker('both').find('a')
   expect(file?.digests).toEqual(await digestsOf(contentOf(size)))
-  expect(Buffer.compare(await ((await file?.blob()) as Blob).bytes(), contentOf(size))).toBe(0)
+  const blob = (await file?.blob()) as Blob
+  expect(Buffer.compare(await blob.bytes(), contentOf(size))).toBe(0)
 })
 
 it('the backup of a resumed file has the pieces of both attempts', async () => {
