@@ -39,7 +39,7 @@ const placement =
     if (await hasRoom(3 * (isLarge ? size : size + backedUp) + logReserve())) return 'both'
     // A resumed file has its space in the OPFS, and needs only the backup.
     const isResumed = isLarge && (await idsOf(folder)).includes(id)
-    return isResumed && (await hasRoom(size + logReserve())) ? 'both' : 'database'
+    return isResumed && (await hasRoom(size + LOG_GROWTH + logReserve())) ? 'both' : 'database'
   }
 
 /**

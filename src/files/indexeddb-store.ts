@@ -141,7 +141,7 @@ export interface DatabaseStore extends FileStore {
   /**
    * Stores a complete file from a Blob that is on disk. The browser copies it without this process,
    * so a tab that is stopped meanwhile does not block the database. Reading a backup keeps its space
-   * in use until a garbage collection, so it is read only if a power cut has lost the original.
+   * in use until a garbage collection, so it is read only if the original was lost or not finished.
    */
   backUp(id: string, content: Blob, digests: Bytes, reserve?: number): Promise<void>
 }

@@ -39,8 +39,8 @@ it('a large file keeps its place in the folder when it is resumed', async () => 
   await (await store.draft(id, size)).close()
   await (await store.draft(id, size)).close()
   expect(await folder.files()).toMatchObject([{ name: id }])
-  // Without room for the backup, the file is stored once.
-  quota = 1.5 * size
+  // Without room for the backup and the logs' growth, the file is stored once.
+  quota = 2 * size + 1_000_000
   await (await store.draft(id, size)).close()
   expect(await folder.files()).toEqual([])
 })
