@@ -52,7 +52,9 @@ async function inRunners(app: string, bin: (name: string) => string): Promise<vo
   }
   for (const environment of ['jsdom', '@happy-dom/jest-environment']) {
     const modules = ['--experimental-vm-modules', join(app, 'node_modules/jest/bin/jest.js')]
-    await run(process.execPath, [...modules, '--env', environment], app, env)
+    // happy-dom 21 logs a warning in its own teardown, which makes Jest fail even an empty test.
+    const silent = environment === 'jsdom' ? [] : ['--silent']
+    await run(process.execPath, [...modules, ...silent, '--env', environment], app, env)
     console.log(`package: the testing guide's examples pass in Jest with ${environment}`)
   }
 }
