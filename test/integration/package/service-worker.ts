@@ -21,6 +21,8 @@ export async function checkServiceWorker(folder: string, esbuild: string): Promi
     logLevel: 'warn',
     build: { lib, outDir: 'built', emptyOutDir: false },
   })
+  // Vite sets this to production, with which later commands would install no development tools.
+  delete process.env['NODE_ENV']
   for (const name of ['esbuild', 'vite']) {
     const code = readFileSync(join(folder, `built/${name}.js`), 'utf8')
     // This throws for the syntax of modules, such as `import.meta`.

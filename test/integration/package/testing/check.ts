@@ -44,17 +44,15 @@ async function inRunners(app: string, bin: (name: string) => string): Promise<vo
   writeFileSync(join(app, 'babel.config.json'), '{ "presets": [["@babel/preset-react", { "runtime": "automatic" }]] }')
   const jest = { extensionsToTreatAsEsm: ['.jsx'], testMatch: ['**/jest/*.test.{js,jsx}'] }
   writeFileSync(join(app, 'jest.config.json'), JSON.stringify(jest))
-  // A Vite build in this process sets NODE_ENV to production, where React has no `act`.
-  const env = { NODE_ENV: 'test' }
   for (const environment of ['jsdom', 'happy-dom']) {
-    await run(bin('vitest'), ['run', '--dir', 'vitest', '--environment', environment], app, env)
+    await run(bin('vitest'), ['run', '--dir', 'vitest', '--environment', environment], app)
     console.log(`package: the testing guide's examples pass in Vitest with ${environment}`)
   }
   for (const environment of ['jsdom', '@happy-dom/jest-environment']) {
     const modules = ['--experimental-vm-modules', join(app, 'node_modules/jest/bin/jest.js')]
     // happy-dom 21 logs a warning in its own teardown, which makes Jest fail even an empty test.
     const silent = environment === 'jsdom' ? [] : ['--silent']
-    await run(process.execPath, [...modules, ...silent, '--env', environment], app, env)
+    await run(process.execPath, [...modules, ...silent, '--env', environment], app)
     console.log(`package: the testing guide's examples pass in Jest with ${environment}`)
   }
 }
