@@ -12,7 +12,11 @@ import { evictOwners, type OfferedLog, offeredLogs } from './revocable.ts'
 export interface Eviction {
   /** Lists the logs that other workers of this browser own and offer. */
   offeredLogs(): Promise<readonly OfferedLog[]>
-  isSilent(log: OfferedLog): Promise<boolean>
+  /**
+   * Resolves with false as soon as the owner answers a probe, and with true after `ms` without an
+   * answer. Default: `PROBE_MS`. A stopped owner answers when it continues.
+   */
+  isSilent(log: OfferedLog, ms?: number): Promise<boolean>
   /** Resolves with true if the owner was stopped inside a transaction. */
   isBlocked(log: OfferedLog): Promise<boolean>
   /** Resolves with true if it has freed any of these logs. */
@@ -22,15 +26,15 @@ export interface Eviction {
 /** Returns the steps for the owner of `self`, in the ensemble called `name`. */
 export const browserEviction = (locks: Locks, name: string, self: Identity): Eviction => ({
   offeredLogs: () => offeredLogs(locks, self),
-  isSilent: ({ offer }) => isSilent(offer),
+  isSilent: ({ offer }, ms) => isSilent(offer, ms),
   isBlocked: ({ identity }) => isBlocked(indexedDB, databaseName(name, identity)),
   evict: (logs) => evictOwners(locks, name, logs),
 })
 
-/** Resolves with true if nobody answers a probe of the offer or session with this lock. */
-export function isSilent(lock: string): Promise<boolean> {
+/** Resolves with true if a probe of the offer or session with this lock gets no answer in `ms`. */
+export function isSilent(lock: string, ms: number = PROBE_MS): Promise<boolean> {
   const channel = new BroadcastChannel(lock)
-  return goesUnanswered((answered) => {
+  return goesUnanswered(ms, (answered) => {
     // The probes of other tabs arrive here too.
     channel.onmessage = ({ data }) => data && answered()
     channel.postMessage(false)
@@ -43,7 +47,7 @@ async function isBlocked(databases: IDBFactory, name: string): Promise<boolean> 
   try {
     const tx = db.transaction(['state', 'log', 'snapshot'], 'readwrite')
     let isWaiting = true
-    await goesUnanswered((answered) => {
+    await goesUnanswered(PROBE_MS, (answered) => {
       const request = tx.objectStore('state').count()
       request.onsuccess = request.onerror = () => {
         isWaiting = false
@@ -61,10 +65,10 @@ async function isBlocked(databases: IDBFactory, name: string): Promise<boolean> 
 /**
  * Resolves with false if `ask` gets its answer in time, or if this worker was stopped meanwhile.
  */
-function goesUnanswered(ask: (answered: () => void) => void): Promise<boolean> {
+function goesUnanswered(ms: number, ask: (answered: () => void) => void): Promise<boolean> {
   const began = Date.now()
   return new Promise((resolve) => {
-    setTimeout(() => resolve(Date.now() - began < 2 * PROBE_MS), PROBE_MS)
+    setTimeout(() => resolve(Date.now() - began < ms + PROBE_MS), ms)
     ask(() => resolve(false))
   })
 }

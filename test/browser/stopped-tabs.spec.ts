@@ -1,7 +1,8 @@
 // A phone stops the process of a hidden tab without an event. Other tabs end its session when that
 // times out, but not if the tab is alone, is only blocked, or has slept together with them.
 import { expect, test } from './fixtures.ts'
-import { NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
+import { count } from './phone-takeover.ts'
+import { inspectPuppet, NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
 
 declare global {
   interface Window {
@@ -147,4 +148,34 @@ test('a hidden tab keeps its lock until it is stopped', async () => {
   expect(await holder.page.evaluate(() => window.wasAbortedOnShow)).toBe(true)
   await expect.poll(() => lockOf(holder)).toBe('aborted')
   await expect.poll(() => sessionOf(holder)).toMatch(new RegExp(`^(?!${session}$)-?\\d+$`))
+})
+
+test('a tab that was stopped inside a transaction is taken over at its next stop @alone', async () => {
+  const voter = await hiddenHolder()
+  const other = await openOnPhone()
+  const { replica } = await inspectPuppet(voter)
+  const transaction = await voter.page.evaluateHandle(async (suffix) => {
+    const { name = '' } = (await indexedDB.databases()).find((one) => one.name?.endsWith(suffix)) ?? {}
+    const opening = indexedDB.open(name)
+    await new Promise((resolve) => opening.addEventListener('success', resolve))
+    const log = opening.result.transaction('log', 'readwrite').objectStore('log')
+    const keepBusy = (): void => log.count().addEventListener('success', keepBusy)
+    keepBusy()
+    await new Promise((resolve) => log.count().addEventListener('success', resolve))
+    return log.transaction
+  }, `/${replica}`)
+  const advice = (): Promise<string[]> =>
+    other.page.evaluate(() => window.told.filter((line) => line.includes('show that tab')))
+
+  process.kill(voter.pid, 'SIGSTOP')
+  await expect.poll(advice).not.toEqual([])
+  process.kill(voter.pid, 'SIGCONT')
+  await transaction.evaluate((one) => one.abort())
+  expect(await count(other)).toBe(1)
+  expect(await inspectPuppet(other)).toMatchObject({ voters: [replica] })
+
+  const before = await advice()
+  await stop(voter)
+  expect(await count(other)).toBe(2)
+  expect(await advice()).toEqual(before)
 })

@@ -11,7 +11,6 @@ export interface TakeoverParts extends Eviction {
   readonly peer: Readonly<Peer>
   /** True if the keeper is no page that may be stopped, so that it need not be visible. */
   readonly actsHidden?: boolean
-  now(): number
   /** See `Adoption.untilSurveyed`. */
   untilSurveyed(): Promise<void>
   /** See `Adoption.reportBlocked`. */
@@ -21,8 +20,8 @@ export interface TakeoverParts extends Eviction {
 }
 
 /**
- * A blocked log is probed again after this many milliseconds. The probe is a transaction too, which
- * would block the other tab if the user switched to it just then.
+ * A blocked log is probed again once its owner has run, or after this many milliseconds. That probe
+ * is a transaction too, which would block the other tab if the user switched to it just then.
  */
 const BLOCKED_PAUSE_MS = 3 * TIMES.establish
 
@@ -34,8 +33,8 @@ const BLOCKED_PAUSE_MS = 3 * TIMES.establish
  */
 export class Takeover {
   readonly #parts: TakeoverParts
-  /** When each blocked log may be probed again, by its offer. */
-  readonly #blockedUntil = new Map<string, number>()
+  /** The offers of the logs that count as blocked. */
+  readonly #blocked = new Set<string>()
   #state: 'idle' | 'looking' | 'stopped' = 'idle'
 
   constructor(parts: TakeoverParts) {
@@ -52,7 +51,7 @@ export class Takeover {
       const verdicts = await Promise.all(logs.map((log) => this.#isAbandoned(log)))
       const abandoned = logs.filter((_, at) => verdicts[at])
       if (abandoned.length === 0) {
-        if (logs.some((log) => this.#wasBlocked(log))) reportBlocked()
+        if (logs.some(({ offer }) => this.#blocked.has(offer))) reportBlocked()
         return
       }
       // The survey holds the lock that an eviction needs, and is often due at the same time.
@@ -78,16 +77,14 @@ export class Takeover {
     return this.#state !== 'stopped' && !hasLeader && !isHidden && !votesAtServer(configOf(history))
   }
 
-  #wasBlocked({ offer }: OfferedLog): boolean {
-    return this.#parts.now() < (this.#blockedUntil.get(offer) ?? 0)
-  }
-
   async #isAbandoned(log: OfferedLog): Promise<boolean> {
-    const { now, isSilent, isBlocked } = this.#parts
-    if (this.#wasBlocked(log) || !(await isSilent(log)) || !this.#isNeeded) return false
+    const { isSilent, isBlocked } = this.#parts
+    if (this.#blocked.has(log.offer) || !(await isSilent(log)) || !this.#isNeeded) return false
     if (!(await isBlocked(log))) return true
     debug?.('role', `an unfinished transaction blocks the log of ${log.identity.replica}`)
-    this.#blockedUntil.set(log.offer, now() + BLOCKED_PAUSE_MS)
+    this.#blocked.add(log.offer)
+    // An owner that continues ends its transaction, so its next stop must be judged again.
+    void isSilent(log, BLOCKED_PAUSE_MS).then(() => this.#blocked.delete(log.offer))
     return false
   }
 }

@@ -176,7 +176,6 @@ export class TabWorker implements Client {
     const scene = this.#scene
     return new Takeover({
       peer: main.peer,
-      now: node.platform().now,
       offeredLogs: () => offeredLogs(this.locks, node.options.disk),
       isSilent: async ({ offer }) => {
         const owner = (): TabWorker | undefined =>

@@ -248,7 +248,6 @@ test('an eviction waits for the survey of its own worker, which holds the lock t
   const restart = vi.fn()
   const looking = new Takeover({
     peer: last.replica.peer,
-    now: () => time.now(),
     offeredLogs: async () => [{ identity: disks[0] as Tab['disk'], offer: 'its offer' }],
     isSilent: async () => true,
     isBlocked: async () => false,
@@ -273,9 +272,8 @@ test.each([
   last.frozen.add(1).add(2)
   const takeover = new Takeover({
     peer: last.replica.peer,
-    now: () => time.now(),
     offeredLogs: async () => [{ identity: disks[0] as Tab['disk'], offer: 'its offer' }],
-    isSilent: async () => true,
+    isSilent: (_, ms = 0) => new Promise((resolve) => time.after(ms, () => resolve(true))),
     isBlocked: async () => isBlocked,
     untilSurveyed: () => last.adoption.untilSurveyed(),
     reportBlocked: () => last.adoption.reportBlocked(),
@@ -290,6 +288,37 @@ test.each([
   expect(last.notices).toEqual(early)
   await time.advance(10_000)
   expect(last.notices).toEqual([SHOW_OR_CLOSE])
+})
+
+test.each([
+  ['stays silent', false, 1],
+  ['runs for a moment', true, 2],
+])('a blocked log is probed again before the pause ends only if its owner has run: it %s', async (_, runs, probes) => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  last.frozen.add(1).add(2)
+  const answer = Promise.withResolvers<boolean>()
+  const isBlocked = vi.fn(async () => false).mockResolvedValueOnce(true)
+  const restart = vi.fn(() => takeover.stop())
+  const takeover: Takeover = new Takeover({
+    peer: last.replica.peer,
+    offeredLogs: async () => [{ identity: disks[0] as Tab['disk'], offer: 'its offer' }],
+    isSilent: async (_, ms) => ms === undefined || answer.promise,
+    isBlocked,
+    untilSurveyed: async () => undefined,
+    reportBlocked: () => undefined,
+    evict: async () => true,
+    restart,
+  })
+  time.platform().every(1000, () => void takeover.look())
+  await time.advance(2500)
+  if (runs) answer.resolve(false)
+  await time.advance(2000)
+  expect(isBlocked).toHaveBeenCalledTimes(probes)
+  // The probe that waits for the owner ends with the pause.
+  answer.resolve(true)
+  await time.advance(2000)
+  expect(restart).toHaveBeenCalledOnce()
 })
 
 test('a frozen tab without a vote is not blamed for a wait', async () => {
