@@ -14,6 +14,8 @@ const STOP_AFTER_MS = [0, 100, 2000]
 
 /** After this many milliseconds, a hidden page knows that it has a link to the visible one. */
 const LINKED_MS = 1500
+/** The visible page starts a round of writes about this often, in milliseconds. */
+const ROUND_MS = 750
 
 /**
  * The shortest and the longest idle stretch, in milliseconds. An ensemble slows its heartbeat after
@@ -254,8 +256,11 @@ export class User {
   /** Returns to a page that was stopped beside a running one, after its session has timed out. */
   async #returnLate(): Promise<void> {
     const left = await this.#switchWithoutStop()
-    left.suspension?.stopAfter(LINKED_MS)
-    await this.#read(LINKED_MS + this.#longAway + 1500)
+    // A fixed delay would meet the same phase of the rounds in every run, and so distort the rate
+    // of stops inside a transaction.
+    const delay = LINKED_MS + Math.random() * ROUND_MS
+    left.suspension?.stopAfter(delay)
+    await this.#read(delay + this.#longAway + 1500)
     await this.#show(left)
   }
 
