@@ -11,7 +11,13 @@ export interface BroadcastOffer {
 /** A page posts `enter` once, and each page that is already there answers `here`. */
 type Body =
   | { readonly kind: 'enter' | 'here' }
-  | { readonly kind: 'offer'; readonly to: ReplicaId; readonly attempt: number; readonly token: string }
+  | {
+      readonly kind: 'offer'
+      readonly to: ReplicaId
+      readonly toIncarnation: number
+      readonly attempt: number
+      readonly token: string
+    }
 
 type Sender = Pick<BroadcastOffer, 'from' | 'incarnation'>
 
@@ -37,7 +43,9 @@ export class BroadcastExchange {
     this.#channel = new BroadcastChannel(`tabkeeper-links:${ensemble}`)
     this.#channel.onmessage = ({ data }: MessageEvent<Sender & Body>) => {
       if (data.kind === 'enter') this.#post({ kind: 'here' })
-      if (data.kind === 'offer' && data.to === self.from) listener.offered(data)
+      // An evicted page that wakes gets the offers to its successor too, and would break those links.
+      if (data.kind === 'offer' && data.to === self.from && data.toIncarnation === self.incarnation)
+        listener.offered(data)
       // An evicted page that wakes still answers, after its successor has entered.
       if ((this.#members.get(data.from) ?? -1) >= data.incarnation) return
       this.#members.set(data.from, data.incarnation)
@@ -50,7 +58,7 @@ export class BroadcastExchange {
   offer(to: ReplicaId, incarnation: number, attempt: number): string | null {
     if (this.#members.get(to) !== incarnation) return null
     const token = crypto.randomUUID()
-    this.#post({ kind: 'offer', to, attempt, token })
+    this.#post({ kind: 'offer', to, toIncarnation: incarnation, attempt, token })
     return token
   }
 

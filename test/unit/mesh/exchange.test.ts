@@ -126,3 +126,15 @@ it('without WebRTC, a page is linked however late it enters', async () => {
   await pass(1200)
   expect(done).toEqual(['link to 1'])
 })
+
+it('an evicted page that wakes ignores the offers to its successor', async () => {
+  await page()
+  const [former, successor, dialer] = [await sibling(small), await sibling(small, 2), await sibling(3 as ReplicaId)]
+  await expect.poll(() => dialer.exchange.offer(small, 2, 1)).not.toBeNull()
+  await expect.poll(() => successor.offers).toHaveLength(1)
+  // Messages arrive in order, so a page that is found later has received that offer.
+  const next = await sibling(4 as ReplicaId)
+  await expect.poll(() => former.exchange.offer(4 as ReplicaId, 1, 1)).not.toBeNull()
+  await expect.poll(() => next.offers).toHaveLength(1)
+  expect(former.offers).toEqual([])
+})
