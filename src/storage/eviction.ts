@@ -47,7 +47,7 @@ async function isBlocked(databases: IDBFactory, name: string): Promise<boolean> 
   try {
     const tx = db.transaction(['state', 'log', 'snapshot'], 'readwrite')
     let isWaiting = true
-    await goesUnanswered(PROBE_MS, (answered) => {
+    const isUnanswered = await goesUnanswered(PROBE_MS, (answered) => {
       const request = tx.objectStore('state').count()
       request.onsuccess = request.onerror = () => {
         isWaiting = false
@@ -56,7 +56,8 @@ async function isBlocked(databases: IDBFactory, name: string): Promise<boolean> 
     })
     // If it stayed in the queue, it would block the owner once this tab is the stopped one.
     if (isWaiting) tx.abort()
-    return isWaiting
+    // If this worker was stopped meanwhile, the answer may only be late.
+    return isWaiting && (isUnanswered || (await isBlocked(databases, name)))
   } finally {
     db.close()
   }

@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
+import { PROBE_MS } from '../../../src/base/uptime.ts'
+import { wait } from '../../../src/base/wait.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import type { Claim, ClaimOptions } from '../../../src/storage/claim.ts'
 import { storedReplicas } from '../../../src/storage/database.ts'
@@ -152,6 +154,13 @@ test('the probes tell a running owner from a silent one, and find an unfinished 
   }
   keepBusy()
   expect(await eviction.isBlocked(log)).toBe(true)
+  // The probing worker is stopped, and its overdue timer fires before the answer arrives.
+  const verdict = eviction.isBlocked(log)
+  await wait(PROBE_MS / 2)
+  vi.setSystemTime(Date.now() + 10 * PROBE_MS)
+  await wait(0.75 * PROBE_MS)
   isStopped = false
+  expect(await verdict).toBe(false)
+  vi.useRealTimers()
   expect(await eviction.isSilent({ ...log, offer: 'an offer whose worker does not answer' })).toBe(true)
 })
