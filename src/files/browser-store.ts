@@ -26,7 +26,7 @@ export interface BrowserFacts {
 /** Returns the rule for where a file is written. docs/decisions/0081 gives the reasons. */
 const placement =
   (folder: FileStore, { logReserve, mayBeStopped }: BrowserFacts): PairParts['placeOf'] =>
-  async (id, size, backedUp) => {
+  async (id, size, backedUp, reserve) => {
     if (!hasSyncAccess()) return 'database'
     // Only Chromium is known not to flush the name of a new file in the OPFS.
     if (!isChromium()) return 'folder'
@@ -34,12 +34,15 @@ const placement =
     // a tab that is stopped while it writes there blocks the files of all tabs.
     const isLarge = size > COPIED_MAX
     if (!isLarge && !mayBeStopped) return 'database'
-    // The two copies must leave space for another such file. Small files count together, so that
-    // their backups do not crowd out the files that follow.
-    if (await hasRoom(3 * (isLarge ? size : size + backedUp) + logReserve())) return 'both'
+    // With less room than this, the backup is refused, and the file waits a minute for its name.
+    const forBackup = size + reserve + LOG_GROWTH
+    // The two copies must also leave space for another such file. Small files count together, so
+    // that their backups do not crowd out the files that follow.
+    const forThree = 3 * (isLarge ? size : size + backedUp)
+    if (await hasRoom(Math.max(size + forBackup, forThree) + logReserve())) return 'both'
     // A resumed file has its space in the OPFS, and needs only the backup.
     const isResumed = isLarge && (await idsOf(folder)).includes(id)
-    return isResumed && (await hasRoom(size + LOG_GROWTH + logReserve())) ? 'both' : 'database'
+    return isResumed && (await hasRoom(forBackup + logReserve())) ? 'both' : 'database'
   }
 
 /**

@@ -17,8 +17,11 @@ export interface PairParts {
   readonly folder: FileStore
   /** Returns a file of the folder as a Blob that the browser reads from the disk. */
   readonly onDisk: (id: string) => Promise<Blob>
-  /** Chooses the place of a file. `backedUp` counts this worker's current backups. Both are bytes. */
-  readonly placeOf: (id: string, size: number, backedUp: number) => Promise<Place>
+  /**
+   * Chooses the place of a file. `backedUp` counts this worker's current backups, and `reserve` must
+   * stay free. All are bytes.
+   */
+  readonly placeOf: (id: string, size: number, backedUp: number, reserve: number) => Promise<Place>
 }
 
 export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): FileStore {
@@ -30,6 +33,8 @@ export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): F
   const removeCopy = async (id: string): Promise<void> => {
     removals.delete(id)
     backups.delete(id)
+    // An unfinished file in the folder stays too. Removing it could race with another tab that has
+    // seen it finished, and removes the backup.
     if ((await folder.find(id, 'lookup')) !== null) await database.remove(id)
   }
   const removeCopyLater = (id: string): void => {
@@ -76,11 +81,8 @@ export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): F
     // STORED(0.9): Chromium has files of every size in the folder.
     find: async (id, purpose) => (await folder.find(id, purpose)) ?? database.find(id, purpose),
     async draft(id, size, reserve) {
-      const place = await placeOf(
-        id,
-        size,
-        [...backups.values()].reduce((sum, bytes) => sum + bytes, 0),
-      )
+      const backedUp = [...backups.values()].reduce((sum, bytes) => sum + bytes, 0)
+      const place = await placeOf(id, size, backedUp, reserve ?? 0)
       if (place === 'folder') return folder.draft(id, size)
       if (place === 'both') return backedUpDraft(id, size, reserve)
       // An earlier attempt may have reserved the file's space in the folder.

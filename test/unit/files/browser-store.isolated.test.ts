@@ -62,3 +62,21 @@ it("a file whose space is taken meanwhile leaves the logs' growth and its caller
   quota = 10 + 2_000_000 + 1000 + 499
   await expect(draft.finish(new Uint8Array(32))).rejects.toMatchObject({ code: 'QuotaExceeded' })
 })
+
+it.each([
+  ["the logs' growth", 0],
+  ["its caller's reserve", 16_000_000],
+])('a phone backs a file up only if the backup leaves %s', async (_, reserve) => {
+  const size = 1_000_000
+  const inFolder = async (free: number): Promise<number> => {
+    quota = free
+    const store = await openStore(true)
+    await (await store.draft('f0', size, reserve)).close()
+    const files = await folder.files()
+    await store.remove('f0')
+    return files.length
+  }
+  // A refused backup would make `finish` wait for a minute.
+  const needed = 2 * size + reserve + 2_000_000 + 1000
+  expect([await inFolder(needed - 1), await inFolder(needed)]).toEqual([0, 1])
+})
