@@ -21,6 +21,7 @@ import {
 import sharp from 'sharp'
 import { recordedSince } from '../fixtures/recordings.ts'
 import {
+  addPageOfStrips,
   addScannedPage,
   drawPages,
   lockedPdf,
@@ -287,19 +288,21 @@ test('the OCR tool reads a scan with a long footer, unless it has a text layer',
       sheet.drawText('Recognized before', { x: 40, y: 350, size: 11 })
     }
   }
+  addPageOfStrips(file, await printed(lines, size)).drawText(footer, { x: 20, y: 60, size: 8, lineHeight: 11 })
   const original = Buffer.from(await file.save())
   await prepare(page)
   await page.goto(ocrTool)
   await page.getByLabel('Choose files').setInputFiles(pdf('footer.pdf', original))
-  await expect(page.getByRole('status')).toContainText('4 of 4 pages read.')
+  await expect(page.getByRole('status')).toContainText('5 of 5 pages read.')
   await expect(page.locator('.pages li')).toContainText([
     /^Page 1Harbour office/,
     /^Page 2Harbour office/,
     /already has text.*Recognized before/s,
     /already has text/,
+    /^Page 5Harbour office/,
   ])
   const searchable = readFileSync(await download(page, 'Download searchable PDF'))
-  for (const number of [1, 2]) expect(placesOf(searchable, number).map(({ word }) => word)).toContain('Harbour')
+  for (const number of [1, 2, 5]) expect(placesOf(searchable, number).map(({ word }) => word)).toContain('Harbour')
   for (const number of [3, 4]) expect(placesOf(searchable, number)).toEqual(placesOf(original, number))
 })
 
