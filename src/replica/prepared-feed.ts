@@ -5,7 +5,8 @@ import type { ReplicaServer } from '../sessions/orders.ts'
  * Feeds the changes that a leader has prepared (validated and turned into transactions), but not
  * yet proposed, to one listener: the dispatcher, which assigns tasks to workers. It can thus react
  * without waiting for the commit. The state machine (`server`) collects the changes, and this class
- * hands them over once per turn, that is, per iteration of the replica's loop.
+ * hands them over once per turn, that is, per iteration of the replica's loop. Watches would also
+ * encode and decode every change again on the leader's thread.
  */
 export class PreparedFeed {
   readonly #server: ReplicaServer

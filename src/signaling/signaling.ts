@@ -19,7 +19,7 @@ export interface Signaling<E = Envelope> {
   /**
    * Sends a signal to all subscribers of the topic. If `to` is set and the transport supports
    * addressing, it may send only to that replica; all others would ignore the signal. Must not
-   * throw.
+   * throw, so drop the signal while a `WebSocket` is still connecting.
    */
   send(signal: E, to?: ReplicaId): void
   /**

@@ -140,7 +140,7 @@ export interface AddOptions {
    *
    * A browser stops a service worker routinely, so the stops of a keeper with `workerHost` are
    * counted separately. A task survives 30 times as many of them: 90 by default, and none with 0.
-   * A new checkpoint restarts their count.
+   * A new checkpoint restarts their count, so a checkpoint must change only with progress.
    *
    * The `reason` in the task's report counts these stops. From the second one on, the task is
    * requeued with a delay of a second.
