@@ -306,7 +306,7 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
   ),
   byScenario(
     'follower-waits-for-no-candidate',
-    'half-deaf-candidates',
+    'candidate-withdraws',
     'a follower waits for a candidate that has said that it does not stand',
     edit('zab/election', "role.leader === from && n.state === 'observing'", 'false'),
   ),
