@@ -95,7 +95,11 @@ test('writes that add no data leave what opening and deleting need', async () =>
   const { time, tab, quota, fill } = await stage()
   let client = tab.client()
   const paths = await fill(client)
-  while ((await during(time, codeOf(client.setData('/0', DATA.subarray(0, 50_000))))) === 'ok') await time.advance(100)
+  const overwrite = (): Promise<string> => during(time, codeOf(client.setData('/0', DATA.subarray(0, 50_000))))
+  while ((await overwrite()) === 'ok') await time.advance(100)
+  expect(await overwrite()).toBe('QuotaExceeded')
+  // These writes have used the reserve, but not the 1.5 MB that opening the log may need.
+  expect(quota.free).toBeGreaterThan(1.5e6)
   expect(quota.free).toBeLessThan(2.5e6)
   await during(time, client.close())
   await during(time, tab.replica.close())
