@@ -78,7 +78,7 @@ export const TAKEOVER_MUTANTS: readonly Mutant[] = [
     'an evicted adopter keeps the right to adopt',
     edit('storage/revocable', '[adoptionLock(ensemble), ', '['),
   ),
-  mutant(
+  inStorage(
     'waiting-request-stays',
     'an evicted owner is later granted the life lock for which it has waited',
     edit('storage/revocable', '[...held, ...pending]', 'held'),

@@ -1,12 +1,13 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
+import { replicaLock } from '../../../src/base/liveness-locks.ts'
 import { PROBE_MS } from '../../../src/base/uptime.ts'
 import { wait } from '../../../src/base/wait.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import type { Claim, ClaimOptions } from '../../../src/storage/claim.ts'
 import { storedReplicas } from '../../../src/storage/database.ts'
 import { browserEviction } from '../../../src/storage/eviction.ts'
-import { tryLock } from '../../../src/storage/locks.ts'
+import { holderOf, tryLock } from '../../../src/storage/locks.ts'
 import { databaseName, maintenanceLock } from '../../../src/storage/names.ts'
 import { evictOwners, offeredLogs } from '../../../src/storage/revocable.ts'
 import { SimulatedLocks } from '../../simulation/takeover/web-locks.ts'
@@ -109,6 +110,23 @@ test('an eviction passes on the maintenance of files', async () => {
   const thief = worker('thief')
   await evictOwners(thief.locks, 'shop', await offeredLogs(thief.locks, (await thief.claim()).recovered))
   expect(await tryLock(thief.locks, name)).not.toBeNull()
+})
+
+test('an evicted owner is not granted the life lock for which it was still waiting', async () => {
+  const first = await worker('first').claim()
+  const life = replicaLock(first.recovered)
+  const { locks, claim } = worker('thief')
+  const own = await claim()
+  // A frozen tab that watched the first owner is granted the life lock, and does not release it.
+  const watcher = worker('watcher').locks
+  watcher.request(life, { mode: 'shared' }, () => new Promise(() => undefined)).catch(() => undefined)
+  await watcher.query()
+  manager.ended('first')
+  await worker('former').claim()
+  await expect.poll(async () => (await locks.query()).pending).toMatchObject([{ name: life, clientId: 'former' }])
+  expect(await evictOwners(locks, 'shop', await offeredLogs(locks, own.recovered))).toBe(true)
+  manager.ended('watcher')
+  await expect.poll(async () => holderOf(await locks.query(), life)).toBeUndefined()
 })
 
 test('a tab that makes no offer takes an evicted log without an upgrade, which the former owner would block', async () => {
