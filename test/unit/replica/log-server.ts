@@ -17,6 +17,8 @@ export class LogServer {
   silent = false
   /** There is room only for what takes the vote away. */
   full = false
+  /** The log has grown too long. The page that runs the witness reports that once. */
+  long = false
 
   get end(): string | null {
     return this.records.at(-1)?.end ?? null
@@ -66,9 +68,9 @@ export class WitnessPage {
   }
 
   /** Runs the witness until it ends. Returns false if it is of no use. */
-  run(room?: 'long'): boolean {
+  run(): boolean {
     if (!this.witness.start(this.#keeper.end, this.latency)) return false
-    void this.#serve(room)
+    void this.#serve()
     return true
   }
 
@@ -78,11 +80,13 @@ export class WitnessPage {
     this.witness.heard(0, this.#answered)
   }
 
-  async #serve(room?: 'long'): Promise<void> {
+  async #serve(): Promise<void> {
     const keeper = this.#keeper
     let known = keeper.writes
-    for (let isFirst = true; ; isFirst = false) {
-      const next = await this.witness.next(0, keeper.full ? 'full' : isFirst ? room : undefined)
+    for (;;) {
+      const room = keeper.full ? 'full' : keeper.long ? 'long' : undefined
+      keeper.long = false
+      const next = await this.witness.next(0, room)
       if (next === null) return
       await new Promise<void>((resolve) => this.#time.after(this.latency, resolve))
       if (keeper.silent) return
