@@ -15,6 +15,7 @@ async function page({ webRtc = true } = {}) {
   let hear: (signal: Signal) => void = () => undefined
   const clock = { now: 0 }
   const attempts: number[] = []
+  const steps: unknown[] = []
   const mesh = new Mesh(
     {
       topic: 't',
@@ -34,7 +35,7 @@ async function page({ webRtc = true } = {}) {
       openConnection: webRtc
         ? (initiator) => {
             done.push(initiator ? 'dialed' : 'accepted')
-            return { signal: () => undefined, close: () => undefined }
+            return { signal: (step) => void steps.push(step), close: () => undefined }
           }
         : null,
       now: () => clock.now,
@@ -58,7 +59,7 @@ async function page({ webRtc = true } = {}) {
     hear(signal)
     await new Promise((resolve) => setImmediate(resolve))
   }
-  return { mesh, clock, done, attempts, bindings, heard }
+  return { mesh, clock, done, attempts, bindings, steps, heard }
 }
 
 /** Enters another page of this browser, and resolves when the mesh has answered it. */
@@ -137,4 +138,15 @@ it('an evicted page that wakes ignores the offers to its successor', async () =>
   await expect.poll(() => former.exchange.offer(4 as ReplicaId, 1, 1)).not.toBeNull()
   await expect.poll(() => next.offers).toHaveLength(1)
   expect(former.offers).toEqual([])
+})
+
+it('a negotiation ignores the steps of an evicted page that wakes', async () => {
+  const { steps, heard } = await page()
+  const step = (incarnation: number): Promise<void> => {
+    const data = { type: 'offer', sdp: `from ${incarnation}` } as const
+    return heard({ ensemble, from: 3 as ReplicaId, incarnation, kind: 'signal', to: self, attempt: 1, data })
+  }
+  await step(2)
+  await step(1)
+  expect(steps).toEqual([{ type: 'offer', sdp: 'from 2' }])
 })
