@@ -24,12 +24,16 @@ export interface PairParts {
   readonly placeOf: (id: string, size: number, backedUp: number, reserve: number) => Promise<Place>
 }
 
+const total = (sizes: ReadonlyMap<string, number>): number => [...sizes.values()].reduce((sum, size) => sum + size, 0)
+
 export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): FileStore {
   const stores = [database, folder] as const
   /** The timers that remove the database's copy of a file, by the file's id. */
   const removals = new Map<string, ReturnType<typeof setTimeout>>()
   /** The sizes of the backups that this worker has made or will make, by the file's id. */
   const backups = new Map<string, number>()
+  /** The sizes of the open drafts whose backups may still need space, by the file's id. */
+  const unwritten = new Map<string, number>()
   const removeCopy = async (id: string): Promise<void> => {
     removals.delete(id)
     backups.delete(id)
@@ -46,6 +50,7 @@ export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): F
   const backedUpDraft = async (id: string, size: number, reserve?: number): Promise<Draft> => {
     const draft = await folder.draft(id, size)
     backups.set(id, size)
+    unwritten.set(id, size)
     let isNamed = false
     const named = wait(NAMED_AFTER_MS).then(() => {
       isNamed = true
@@ -58,10 +63,9 @@ export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): F
         throw error
       }
     }
-    let unallocated = size
     return {
       isNew: draft.isNew,
-      unallocated: () => unallocated,
+      unallocated: () => unwritten.get(id) ?? 0,
       read: (index) => draft.read(index),
       write: (index, bytes) => draft.write(index, bytes),
       async finish(digests) {
@@ -71,7 +75,7 @@ export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): F
         await draft.finish(digests)
       },
       close() {
-        unallocated = 0
+        unwritten.delete(id)
         removeCopyLater(id)
         return draft.close()
       },
@@ -81,8 +85,7 @@ export function pairedStore({ database, folder, onDisk, placeOf }: PairParts): F
     // STORED(0.9): Chromium has files of every size in the folder.
     find: async (id, purpose) => (await folder.find(id, purpose)) ?? database.find(id, purpose),
     async draft(id, size, reserve) {
-      const backedUp = [...backups.values()].reduce((sum, bytes) => sum + bytes, 0)
-      const place = await placeOf(id, size, backedUp, reserve ?? 0)
+      const place = await placeOf(id, size, total(backups), (reserve ?? 0) + total(unwritten))
       if (place === 'folder') return folder.draft(id, size)
       if (place === 'both') return backedUpDraft(id, size, reserve)
       // An earlier attempt may have reserved the file's space in the folder.

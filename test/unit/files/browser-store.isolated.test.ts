@@ -80,3 +80,13 @@ it.each([
   const needed = 2 * size + reserve + 2_000_000 + 1000
   expect([await inFolder(needed - 1), await inFolder(needed)]).toEqual([0, 1])
 })
+
+it('a phone counts the backups that its open drafts have yet to write', async () => {
+  quota = 21_100_000
+  const store = await openStore(true)
+  const ids = ['f1', 'f2']
+  const drafts = await Promise.all(ids.map((id) => store.draft(id, 1_000_000, 16_000_000)))
+  expect(await folder.files()).toMatchObject([{ name: 'f1' }])
+  for (const draft of drafts) await draft.close()
+  for (const id of ids) await store.remove(id)
+})
