@@ -177,6 +177,8 @@ test('the probes tell a running owner from a silent one, and find an unfinished 
   await wait(PROBE_MS / 2)
   vi.setSystemTime(Date.now() + 10 * PROBE_MS)
   await wait(0.75 * PROBE_MS)
+  // A stall of the machine must not let the second probe time out.
+  vi.setSystemTime(Date.now() + 10 * PROBE_MS)
   isStopped = false
   expect(await verdict).toBe(false)
   vi.useRealTimers()
