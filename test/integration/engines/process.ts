@@ -88,15 +88,18 @@ function mainThreadTime(pid: number): number {
 
 /**
  * The process in which a tab's page runs. No browser tells it, so the page computes for a moment,
- * and its process is the one that was busy.
+ * and its process is the one that was busy. Tabs that have just woken can be as busy, so the page
+ * continues, for up to eight such moments, until its process stands out.
  */
 export async function processOf(tab: Tab, busyMs = 500): Promise<number> {
   const before = new Map([...descendants().keys()].map((pid) => [pid, mainThreadTime(pid)]))
-  await tab.run(`(() => { for (const end = performance.now() + ${busyMs}; performance.now() < end; ); })()`)
-  const [[pid] = [0]] = [...descendants()]
-    // A browser's other processes can be busier than the page's.
-    .filter(([one]) => RUNS_PAGES.test(readProc(one, 'cmdline')))
-    .map(([one]) => [one, mainThreadTime(one) - (before.get(one) ?? 0)] as const)
-    .sort(([, a], [, b]) => b - a)
-  return pid
+  for (let moments = 1; ; moments++) {
+    await tab.run(`(() => { for (const end = performance.now() + ${busyMs}; performance.now() < end; ); })()`)
+    const [first = { pid: 0, busy: 0 }, second] = [...descendants().keys()]
+      // A browser's other processes can be busier than the page's.
+      .filter((pid) => RUNS_PAGES.test(readProc(pid, 'cmdline')))
+      .map((pid) => ({ pid, busy: mainThreadTime(pid) - (before.get(pid) ?? 0) }))
+      .sort((a, b) => b.busy - a.busy)
+    if (first.busy > 2 * (second?.busy ?? 0) || moments === 8) return first.pid
+  }
 }
