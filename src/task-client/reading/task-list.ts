@@ -52,6 +52,8 @@ export async function* reportsOf(
   if (left === 0) return
   const first = new ReportFacts(context, paths)
   const scopes = scopesOf(states)
+  // Only the reasons of these tasks can name another task of an ordered group.
+  const namesBlocker = states.has('waiting') || states.has('blocked')
   const index = order && (await readIndex(context, paths, { scopes, order, signal }))
   let most = index ? Math.min(Math.max(limit, READ_FIRST), READ_MAX) : READ_FIRST
   const batches = index ? candidates(context, index, wanted, first, most) : idsOf(context.client, paths, scopes)
@@ -63,7 +65,7 @@ export async function* reportsOf(
       await facts.leases()
       for (const { id, record, stat } of await readTasks(context, paths, ids.slice(from, from + most), signal)) {
         if (headOf(record) !== null || !mayMatch(record, wanted)) continue
-        const report = await reportOf(context, paths, id, record, stat, facts, states.has('waiting'))
+        const report = await reportOf(context, paths, id, record, stat, facts, namesBlocker)
         if (!states.has(report.state)) continue
         yield report
         if (--left === 0) return

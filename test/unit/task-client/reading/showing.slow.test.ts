@@ -149,6 +149,17 @@ test("after any changes, a watched list equals the tasks' own reports", async ()
   await fc.assert(property, { numRuns: cases({ ci: 15, nightly: 200 }) })
 }, 600_000)
 
+test('a list of only the blocked tasks names the failure that stops one', async () => {
+  await tabs.until(here.queue.configure({ eachGroup: { ordered: true, stopOnFailure: true } }))
+  await tabs.until(here.queue.worker({ send }))
+  const failed = await add('bad', { group: 'a' })
+  const blocked = await add('good', { after: [await add('good', { group: 'a' })] })
+  await tabs.pass(5000)
+  const report = await tabs.until(blocked.report())
+  expect(report.reason).toContain(`has stopped at ${failed.id}`)
+  expect(await list({ state: 'blocked' })).toEqual([report])
+})
+
 test('each reason has its code', async () => {
   await tabs.until(
     here.queue.configure({
