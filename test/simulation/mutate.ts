@@ -29,7 +29,7 @@ const SMALL_WORLD_MUTANTS: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Vitest caches compiled modules by their content, so a run compiles only what its mutant changes. */
-const CACHE = ['--experimental.fsModuleCache', '--experimental.fsModuleCachePath', 'out/vitest-cache']
+const CACHE = ['--fsModuleCachePath', 'out/vitest-cache']
 
 export interface Verdict {
   readonly mutant: Mutant
