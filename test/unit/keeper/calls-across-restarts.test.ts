@@ -39,6 +39,17 @@ test.each(Object.entries(CALLS))('%s is repeated if the replica restarts during 
   await expect(call(await reopening(first, second))).rejects.toBe(answer)
 })
 
+test('a call is repeated if its rejection overtakes the news of the restart', async () => {
+  const first: Tab = tabThat(async () => {
+    // The file host answers on a port of its own.
+    setTimeout(() => first.onstop?.({ kind: 'failed', error: CLOSED }))
+    throw CLOSED
+  })
+  const answer = new Error('the answer of the second replica')
+  const second = tabThat(() => Promise.reject(answer))
+  await expect(inspect(await reopening(first, second))).rejects.toBe(answer)
+})
+
 test('a call rejects if the replica has ended permanently', async () => {
   const ended = tabThat(() => Promise.reject(CLOSED))
   await expect(inspect(await reopening(ended))).rejects.toBe(CLOSED)
