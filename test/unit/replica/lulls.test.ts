@@ -269,3 +269,19 @@ describe('shared timers', () => {
     expect(ticks).toEqual([800])
   })
 })
+
+test('an observer that sleeps before its second slow tick ends its role within a heartbeat of waking', async () => {
+  const tabs = await idleTabs(3)
+  const observer = tabs.add()
+  await tabs.pass(TIMES.heartbeat + 10)
+  expect(replicaOf(observer).peer.role).toMatchObject({ kind: 'following', mode: 'observer', phase: 'broadcast' })
+  // The others stop first, so that no message waits for the observer.
+  for (const node of tabs.nodes) if (node !== observer) node.freeze()
+  await tabs.pass(10)
+  observer.freeze()
+  await tabs.pass(2 * TIMES.clockGap)
+  observer.thaw()
+  await tabs.pass(TIMES.heartbeat + 60)
+  expect(replicaOf(observer).peer.role.kind).toBe('looking')
+  expect(observer.options.marks.get('no-turn-after-sleep')).toBe(1)
+})
