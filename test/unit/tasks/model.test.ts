@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { fc } from '../../fixtures/fast-check.ts'
 import { play } from './model/player.ts'
-import { ADDING_PROGRAM, PROGRAM, type Program } from './model/programs.ts'
+import { ADDING_PROGRAM, type AddStep, PROGRAM, type Program, type TaskStep } from './model/programs.ts'
 
 test('the queue does only what a plain model of the guides allows', async () => {
   const property = fc.property(PROGRAM, async (program) => void expect(await play(program)).toEqual([]))
@@ -20,4 +20,31 @@ test('drained() waits for the items that the last batch of a queue passes on', a
   const rows = { kind: 'rows', source: 'iterator', takes: 400 } as const
   const steps: Program['steps'] = [rows, { kind: 'pause job', which: 0 }, rows, { kind: 'pause job', which: 1 }]
   expect(await play({ ...SETTINGS, ordered: [], steps })).toEqual([])
+})
+
+test('a program names no dependency that retention may delete during the call', async () => {
+  const plain: TaskStep = {
+    object: 0,
+    group: 'g',
+    priority: 0,
+    timing: 'now',
+    hasFile: false,
+    after: [],
+    runsAnyway: false,
+    retries: 0,
+    failures: 0,
+    takes: 0,
+    repeats: null,
+    sibling: 0,
+  }
+  const add = (...tasks: TaskStep[]): AddStep => ({ kind: 'add', name: 'a', via: 'addAll', isAwaited: true, tasks })
+  const steps: Program['steps'] = [
+    { kind: 'task worker', place: 'page' },
+    add(plain, plain),
+    { kind: 'pass', ms: 14_000 },
+    // This task ends while the next call stores its file, which makes the first task surplus.
+    add({ ...plain, takes: 730 }),
+    add({ ...plain, hasFile: true }, { ...plain, after: [0] }),
+  ]
+  expect(await play({ ...SETTINGS, ordered: ['g'], steps })).toEqual([])
 })

@@ -126,6 +126,11 @@ export class PlainQueue {
     return state === 'open' || (state !== 'deleted' && this.#now() < endedAt + KEPT / 2)
   }
 
+  /** True if the task's failure stops its ordered group, so that the queue must keep it. */
+  stopsGroup(id: string): boolean {
+    return this.#stops(this.get(id))
+  }
+
   /** A `delay` counts from when the task is stored, which a file's copy can postpone. */
   startDelay(id: string): void {
     const task = this.get(id)
