@@ -2,7 +2,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { QueuePaths } from '../../../src/task-model/queue-paths.ts'
 import { QueueTabs } from '../tasks/queue-tabs.ts'
 
-test('drained() waits while a watching dispatcher has read the end of one task, but not yet the next', async () => {
+// A dispatcher must read an unknown task again if it first sees a later version of its record.
+test.each(['new', 'rewritten'])('drained() waits for a %s task that a watch has yet to read', async (kind) => {
   const tabs = new QueueTabs()
   onTestFinished(() => tabs.close())
   const paths = new QueuePaths('q')
@@ -18,12 +19,16 @@ test('drained() waits while a watching dispatcher has read the end of one task, 
     if (path.startsWith(paths.tasks)) await new Promise<void>((resolve) => void clock.after(3000, resolve))
     return getData(path, options)
   })
+  const rewrite = async (id: string): Promise<void> => {
+    const { data } = await tabs.until(tab.client.getData(paths.record(id)))
+    await tabs.until(tab.client.setData(paths.record(id), data))
+  }
   // The read that this write causes will show the cancellation, which follows the second task.
-  const { data } = await tabs.until(tab.client.getData(paths.record(first.id)))
-  await tabs.until(tab.client.setData(paths.record(first.id), data))
+  await rewrite(first.id)
   const second = await tabs.until(queue.add('double', 2))
+  if (kind === 'rewritten') await rewrite(second.id)
   await tabs.until(first.cancel())
-  await tabs.pass(8000)
+  await tabs.pass(12_000)
   expect(slowReads).toHaveBeenCalledWith(paths.record(second.id), expect.anything())
   expect(onDrained).not.toHaveBeenCalled()
 
