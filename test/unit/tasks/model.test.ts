@@ -22,6 +22,16 @@ test('drained() waits for the items that the last batch of a queue passes on', a
   expect(await play({ ...SETTINGS, ordered: [], steps })).toEqual([])
 })
 
+test('readAhead counts the items that have ended and were deleted while the inputs were compared', async () => {
+  const map = { kind: 'map', id: 'j', keepFor: 0, batches: false, slowItem: 16 } as const
+  const steps: Program['steps'] = [
+    { kind: 'configure', paused: true, concurrency: undefined },
+    { ...map, readAhead: Number.POSITIVE_INFINITY, pauseAt: 12, crashAfter: 0 },
+    { ...map, readAhead: 4, pauseAt: 11, crashAfter: null },
+  ]
+  expect(await play({ ...SETTINGS, isInLeadersProcess: true, ordered: [], steps })).toEqual([])
+})
+
 test('a program names no dependency that retention may delete during the call', async () => {
   const plain: TaskStep = {
     object: 0,
