@@ -13,6 +13,7 @@ import { OPFS } from './journal-files.ts'
 import { type HeldLock, type Locks, tryIdentity } from './locks.ts'
 import { databaseName, type Identity } from './names.ts'
 import { type Offer, offerLog } from './revocable.ts'
+import { despiteMeasurement } from './room.ts'
 import type { Database } from './schema.ts'
 import { TAKEN_OVER } from './txn-log.ts'
 
@@ -33,7 +34,8 @@ export async function openIdentity(
   const name = databaseName(options.name, identity)
   // An evicted owner that is stopped would block an upgrade.
   const terms = options.isStillOpen ? { ...options, fencing: fenceByMark } : options
-  const opened = await openIndexedDbLog(databases, name, options.secretTag, terms).catch((error: unknown) => {
+  const open = () => openIndexedDbLog(databases, name, options.secretTag, terms)
+  const opened = await despiteMeasurement(open).catch((error: unknown) => {
     lock.release()
     throw error
   })
@@ -89,7 +91,7 @@ export async function deleteLog(
   await journals.remove(identity)
 }
 
-/** Takes the lock of a new replica, calls `write` to initialize its database, and opens the log. */
+/** Takes the lock of a new replica, initializes its database with the idempotent `write`, and opens it. */
 export async function createIdentity(
   identity: Identity,
   options: ClaimOptions,
@@ -100,8 +102,10 @@ export async function createIdentity(
   const lock = await tryIdentity(locks, identity)
   if (lock === null) throw storageFailed(`replica id ${identity.replica} is taken`)
   try {
-    const db = await openDatabase(databases, databaseName(options.name, identity))
-    await write(db).finally(() => db.close())
+    await despiteMeasurement(async () => {
+      const db = await openDatabase(databases, databaseName(options.name, identity))
+      await write(db).finally(() => db.close())
+    })
   } catch (error) {
     lock.release()
     throw error

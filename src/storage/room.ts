@@ -4,6 +4,7 @@ import { swallow } from '../base/debug.ts'
 import { isChromium } from '../base/engine.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
 import { lockRequests } from './lock-requests.ts'
+import { waitForLock } from './locks.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
 /**
@@ -83,8 +84,23 @@ export function freeSpace(wanted: number, least: number = SMALLEST): Promise<num
 
 export const hasRoom = async (bytes: number): Promise<boolean> => (await freeSpace(bytes, bytes)) >= bytes
 
+/**
+ * Calls the idempotent `write`. If it finds no space, it is repeated once while no allocation exists,
+ * because a measurement may have taken the space, in another tab or before the browser was killed.
+ */
+export async function despiteMeasurement<T>(write: () => Promise<T>): Promise<T> {
+  try {
+    return await write()
+  } catch (error) {
+    if (!isChromium() || !isOutOfSpace(error)) throw error
+  }
+  const lock = await waitForLock(navigator.locks, PROBE_FOLDER, AbortSignal.timeout(ANSWER_MS)).catch(swallow())
+  await removeProbe().catch(swallow())
+  return write().finally(() => lock?.release())
+}
+
 /** Deletes the allocation, which stays if the browser is killed during a measurement. */
-export async function removeProbe(): Promise<void> {
+async function removeProbe(): Promise<void> {
   const root = await navigator.storage.getDirectory()
   await root.removeEntry(PROBE_FOLDER, { recursive: true }).catch(swallow())
 }

@@ -215,3 +215,36 @@ test('a browser restored from a backup detects it, and does not vote until it ha
     await signal.close()
   }
 })
+
+for (const [log, measurement] of [
+  ['its log', 'was interrupted'],
+  ['its log', 'is running'],
+  ['a new log', 'is running'],
+])
+  test(`a page opens ${log} although a measurement of the space ${measurement}, and has taken all of it`, async () => {
+    const [first] = (await voters(puppets, 'measured', 1)) as [Puppet]
+    await create(first, '/kept')
+    await first.page.evaluate(() => window.keeper.close())
+    await puppets.quit()
+    await puppets.start()
+
+    const tab = await puppets.open()
+    await tab.page.evaluate(async (isRunning) => {
+      const root = await navigator.storage.getDirectory()
+      const folder = await root.getDirectoryHandle('tabkeeper-space', { create: true })
+      const stream = await (await folder.getFileHandle('probe', { create: true })).createWritable()
+      await stream.truncate(40e6)
+      if (!isRunning) return stream.close()
+      // The open stream keeps the file from being deleted, until a worker waits for the measurement.
+      void navigator.locks.request('tabkeeper-space', async () => {
+        while (!(await navigator.locks.query()).pending?.some(({ name }) => name === 'tabkeeper-space'))
+          await new Promise((resolve) => setTimeout(resolve, 20))
+        await stream.abort()
+      })
+    }, measurement === 'is running')
+    const session = await tab.page.createCDPSession()
+    await session.send('Storage.overrideQuotaForOrigin', { origin: puppets.origin, quotaSize: 40e6 })
+    await openKeeper(tab, log === 'its log' ? 'measured' : 'another', 10_000)
+    await create(tab, '/w')
+    expect((await childrenOf(tab, '/')).includes('kept')).toBe(log === 'its log')
+  })
