@@ -141,8 +141,6 @@ export async function benchChannels(): Promise<void> {
     const options = { ensemble: 'talk', signaling: [`ws://127.0.0.1:${signal.address.port}/`], secret: 'bench' }
     const open = async (browser: BrowserContext | undefined): Promise<Page> => {
       const page = await (browser as BrowserContext).newPage()
-      // tsx inserts calls of this function into code that is sent to a page.
-      await page.addInitScript('globalThis.__name = (one) => one')
       await page.goto(`${server.origin}/test/browser/pages/blank.html`)
       await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
       await page.evaluate(async (terms) => {

@@ -57,8 +57,6 @@ async function inWebWorkers(folder: string, report: (run: Run) => Promise<void>)
   const browser = await launchChromium(join(folder, 'profile'))
   try {
     const page = await browser.newPage()
-    // tsx inserts calls of this function into code that is sent to a page.
-    await page.addInitScript('globalThis.__name = (one) => one')
     await page.goto(`${site.url}index.html`)
     await page.waitForFunction(() => 'tabkeeper' in window)
     await page.evaluate("tabkeeper.Keeper.open({ ensemble: 'bench' }).then((one) => void (window.keeper = one))")

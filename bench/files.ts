@@ -68,8 +68,6 @@ export async function benchFiles(): Promise<void> {
     const open = async (browser: BrowserContext | undefined): Promise<Page> => {
       if (browser === undefined) throw new Error('no browser')
       const page = await browser.newPage()
-      // tsx inserts calls of this function into code that is sent to a page.
-      await page.addInitScript('globalThis.__name = (one) => one')
       await page.goto(`${server.origin}/test/browser/pages/files.html`)
       await page.evaluate((terms) => window.openFiles(terms).then(() => undefined), options)
       return page

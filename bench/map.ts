@@ -39,8 +39,6 @@ class Stage implements AsyncDisposable {
   async page(browser = 0): Promise<Page> {
     this.#browsers[browser] ??= await launchChromium(join(this.#folder, String(browser)))
     const page = await this.#browsers[browser].newPage()
-    // tsx inserts calls of this function into code that is sent to a page.
-    await page.addInitScript('globalThis.__name = (one) => one')
     await page.goto(this.#url)
     await page.waitForFunction(() => 'tabkeeper' in window)
     return page

@@ -34,8 +34,6 @@ interface Pair {
 
 async function openPage(browser: BrowserContext, origin: string, options: object): Promise<Page> {
   const page = await browser.newPage()
-  // tsx inserts calls of this function into code that is sent to a page.
-  await page.addInitScript('globalThis.__name = (one) => one')
   await page.goto(`${origin}/test/browser/pages/blank.html`)
   await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   await page.evaluate(async (terms) => {

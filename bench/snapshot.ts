@@ -66,8 +66,6 @@ class Device {
     await this.#browser.start()
     const tab = await this.#browser.open()
     const [began, before] = [performance.now(), this.relay.bytes.down]
-    // tsx inserts calls of this function into code that is sent to a page.
-    await tab.page.evaluate('globalThis.__name = (one) => one')
     await tab.page.evaluate(async (url) => {
       window.told = []
       window.keeper = await window.tabkeeper.Keeper.open({

@@ -60,7 +60,7 @@ const settings = (given: Readonly<Record<string, string | undefined>>): Plugin =
 
 /** Builds the manual and the examples in a process of low priority. Resolves with its success. */
 async function buildSite(signal: string | undefined): Promise<boolean> {
-  const script = ['--import', 'tsx', 'scripts/site/main.ts', 'dist-demo', ...(signal === undefined ? [] : [signal])]
+  const script = ['scripts/site/main.ts', 'dist-demo', ...(signal === undefined ? [] : [signal])]
   const child = spawn(process.execPath, script, { cwd: top, stdio: ['ignore', 'pipe', 'pipe'] })
   if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_LOW)
   process.on('exit', () => child.kill())

@@ -29,7 +29,7 @@ function pack(from: string, into: string): string {
 function record(name: string): void {
   for (const part of ['browser', 'node', 'trees']) {
     const script = `scripts/record/${part}.ts`
-    if (spawnSync('npx', ['tsx', script, name], { cwd: top, stdio: 'inherit' }).status === 0) continue
+    if (spawnSync(process.execPath, [script, name], { cwd: top, stdio: 'inherit' }).status === 0) continue
     rmSync(join(RECORDINGS, name), { recursive: true, force: true })
     run('git', ['checkout', '--', '.'])
     refuse(`${script} has failed, and nothing was changed.`)

@@ -1,4 +1,4 @@
-// Generates the samples of the photo converter and the OCR tool: `npx tsx scripts/tool-samples.ts`.
+// Generates the samples of the photo converter and the OCR tool: `node scripts/tool-samples.ts`.
 // They are files, because a browser that scrambles its canvases could not draw them.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { PDFDocument } from 'pdf-lib'

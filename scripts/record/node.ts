@@ -1,4 +1,4 @@
-// Records what the package in lib/ stores outside a browser: `npx tsx scripts/record/node.ts 0.10`.
+// Records what the package in lib/ stores outside a browser: `node scripts/record/node.ts 0.10`.
 // It needs what `npm run test:servers` needs. test/unit/node/{folders,released-member}* and
 // test/integration/servers/released.test.ts open the recordings.
 import { equal, ok } from 'node:assert/strict'

@@ -1,6 +1,6 @@
 // Records the trees and files that today's task queue stores, for test/unit/tasks.
 //
-//   npx tsx scripts/record/trees.ts <release>
+//   node scripts/record/trees.ts <release>
 //
 // The scene `queues` has one queue for each function of QUEUES, and stored-trees.slow.test.ts
 // finishes their work. Add a queue when a release stores something new.
@@ -186,7 +186,7 @@ async function recordPasts(release: string): Promise<void> {
 }
 
 const [release] = parseArgs({ allowPositionals: true }).positionals
-if (release === undefined) throw new Error('usage: npx tsx scripts/record/trees.ts <release>')
+if (release === undefined) throw new Error('usage: node scripts/record/trees.ts <release>')
 mkdirSync(join(RECORDINGS, release), { recursive: true })
 await recordQueues(release)
 await recordPasts(release)

@@ -1,5 +1,5 @@
 // Adds the manual, the API reference and the examples to the built demo:
-// `tsx scripts/site/main.ts FOLDER [SIGNALING-SERVER]`. scripts/demo.ts calls it.
+// `node scripts/site/main.ts FOLDER [SIGNALING-SERVER]`. scripts/demo.ts calls it.
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'

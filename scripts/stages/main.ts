@@ -12,7 +12,7 @@ async function main(stages: readonly Stage[]): Promise<number> {
   console.log(`${command}: ${stages.length} stages, with their logs in out/`)
   // A single stage builds what it needs, and of the tier `test` only one needs a build.
   if (tier !== 'test' && stages.filter(({ lane }) => lane !== 'background').length > 1) {
-    const [built] = await runStages([{ name: 'build', tier, command: ['npx', 'tsx', 'scripts/stages/build.ts'] }])
+    const [built] = await runStages([{ name: 'build', tier, command: [process.execPath, 'scripts/stages/build.ts'] }])
     if (!built?.ok) return 1
     process.env['TESTS_PREBUILT'] = '1'
   }

@@ -1,6 +1,7 @@
 // Runs stages. The output of each goes into out/<stage>.log, and is printed only if the stage fails.
 import { spawn } from 'node:child_process'
 import { createWriteStream, mkdirSync, rmSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { stripVTControlCharacters } from 'node:util'
 import { withoutShell } from '../programs.ts'
@@ -18,6 +19,8 @@ export interface Result {
 const PROGRESS_EVERY_MS = 300_000
 /** How many of its last lines a failed stage prints, not counting those of tests that passed. */
 const FAILURE_LINES = 300
+/** The many Node processes of a run share their compiled modules here, which halves their start. */
+const COMPILE_CACHE = resolve('node_modules/.cache/tabkeeper/node')
 
 export const secondsSince = (start: number): number => Math.round((performance.now() - start) / 1000)
 
@@ -33,6 +36,7 @@ function execute({ name, command, env, runner, lane }: Stage): Promise<{ status:
   )
   const child = spawn(program, args, {
     env: {
+      NODE_COMPILE_CACHE: COMPILE_CACHE,
       ...process.env,
       ...env,
       BROWSER_TESTS: name,
@@ -50,11 +54,11 @@ function execute({ name, command, env, runner, lane }: Stage): Promise<{ status:
       if (line.trim() !== '') lines.push(line)
     })
   child.once('error', (error) => lines.push(`It could not be started: ${error.message}`))
-  return new Promise((resolve) =>
+  return new Promise((settle) =>
     child.once('close', (code) => {
       clearInterval(progress)
       log.end()
-      resolve({ status: code ?? 1, lines })
+      settle({ status: code ?? 1, lines })
     }),
   )
 }

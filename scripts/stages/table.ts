@@ -185,7 +185,8 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
   'rolling-restart': { ...servers('rolling-restart'), env: { FRESH_SEEDS: '1' } },
   'nemesis-postgres': onPostgres(nemesis(120, '--store', 'postgres')),
   'nemesis-pgbouncer': onPostgres(nemesis(60, '--store', 'pgbouncer')),
-  'sim-coverage': sim('--coverage'),
+  // V8 counts no branches in code that comes from its cache.
+  'sim-coverage': { ...sim('--coverage'), env: { NODE_DISABLE_COMPILE_CACHE: '1' } },
   'sim-witness': manySeeds('witness', 5000),
   'sim-secret': manySeeds('secret', 2000),
   'sim-pauses': manySeeds('pauses', 1000),

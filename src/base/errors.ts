@@ -1,4 +1,4 @@
-// `npx tsx scripts/error-page.ts` generates docs/reference/errors.md from the comments in this file.
+// `node scripts/error-page.ts` generates docs/reference/errors.md from the comments in this file.
 // The first sentence of each says what a code means, and the others what to do.
 
 /** ZooKeeper's error codes (KeeperException.Code, 3.8), in PascalCase, with their wire numbers. */

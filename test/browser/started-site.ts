@@ -43,7 +43,7 @@ export class StartedSite {
   async start(port: number = this.port): Promise<void> {
     built ??= buildSite()
     const script = new URL('./started-site-process.ts', import.meta.url)
-    const child = fork(script, [await built, String(port)], { execArgv: ['--import', 'tsx'] })
+    const child = fork(script, [await built, String(port)], { execArgv: [] })
     this.#process = child
     this.port = await new Promise<number>((resolve, reject) => {
       child.once('message', (actual) => resolve(Number(actual)))

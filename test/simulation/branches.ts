@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
-import { findSourceMap, type SourceMap } from 'node:module'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -26,48 +25,28 @@ export async function branchesOf(folder: URL, what: () => Promise<void>): Promis
   await session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true })
   await what()
   const { result } = await session.post('Profiler.takePreciseCoverage')
-  await session.post('Debugger.enable')
   let total = 0
   const missed: string[] = []
-  for (const { url, scriptId, functions } of result) {
+  for (const { url, functions } of result) {
     if (!url.startsWith(folder.href)) continue
-    const { scriptSource } = await session.post('Debugger.getScriptSource', { scriptId })
-    const places = new Places(url, scriptSource)
-    for (const { functionName, ranges } of functions) {
-      // The module itself, and helpers that the compiler adds.
-      if (functionName === '__name' || ranges[0]?.startOffset === 0) continue
+    const source = readFileSync(fileURLToPath(url), 'utf8')
+    for (const { ranges } of functions) {
+      // The module itself is no branch.
+      if (ranges[0]?.startOffset === 0) continue
       total += ranges.length
-      for (const range of ranges) if (range.count === 0) missed.push(places.tell(range))
+      for (const range of ranges) if (range.count === 0) missed.push(`${basename(url)}: ${lineOf(source, range)}`)
     }
   }
   session.disconnect()
   return { total, missed: numbered(missed.sort()) }
 }
 
-/** Finds the source line for a position in the compiled text. */
-class Places {
-  readonly #map: SourceMap | undefined
-  readonly #file: string
-  readonly #lines: readonly string[]
-  readonly #compiled: string
-
-  constructor(url: string, compiled: string) {
-    this.#map = findSourceMap(url)
-    this.#file = basename(url)
-    this.#lines = readFileSync(fileURLToPath(url), 'utf8').split('\n')
-    this.#compiled = compiled
-  }
-
-  tell({ startOffset, endOffset }: Profiler.CoverageRange): string {
-    const before = this.#compiled.slice(0, startOffset).split('\n')
-    const column = (before.at(-1) as string).length
-    // A block's opening bracket belongs to the line of its condition. The first statement inside
-    // identifies the block better.
-    const inside = /^[{\s]*/.exec(this.#compiled.slice(startOffset, endOffset))?.[0].length ?? 0
-    const entry = this.#map?.findEntry(before.length - 1, column + inside)
-    if (entry === undefined || !('originalLine' in entry)) throw new Error(`${this.#file} has no source map`)
-    return `${this.#file}: ${(this.#lines[entry.originalLine] ?? '').trim()}`
-  }
+/** Returns a branch's first line. Node replaces types with spaces, so the offsets fit the source. */
+function lineOf(source: string, { startOffset, endOffset }: Profiler.CoverageRange): string {
+  // A block's opening bracket belongs to the line of its condition. The first statement inside
+  // identifies the block better.
+  const at = startOffset + (/^[{\s]*/.exec(source.slice(startOffset, endOffset))?.[0].length ?? 0)
+  return source.slice(source.lastIndexOf('\n', at) + 1, source.indexOf('\n', at)).trim()
 }
 
 function numbered(lines: readonly string[]): string[] {

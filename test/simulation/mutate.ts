@@ -8,7 +8,6 @@ import { MUTANTS } from './mutants.ts'
 import { unknownNames } from './unknown-names.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
-const tsx = import.meta.resolve('tsx')
 
 /**
  * The mutants that the exhaustive search of the small world must notice (README.md), each
@@ -41,7 +40,7 @@ export interface Verdict {
 }
 
 /**
- * Copies of the sources that no mutant uses now. They are reused because tsx caches compiled files
+ * Copies of the sources that no mutant uses now. They are reused because Node caches compiled files
  * by their path.
  */
 const idleCopies: string[] = []
@@ -73,8 +72,6 @@ async function withMutant<T>(mutant: Mutant, use: (dir: string) => Promise<T>): 
 }
 
 const simulator = (dir: string, args: readonly string[]): readonly string[] => [
-  '--import',
-  tsx,
   join(dir, 'test/simulation/main.ts'),
   ...args,
 ]

@@ -113,7 +113,7 @@ test('every rule that the simulator checks is in the table of test/simulation/RE
 
 test('the page of errors has every code with its comment, and every class', () => {
   const page = read('docs/reference/errors.md')
-  expect(page, 'npx tsx scripts/error-page.ts').toBe(errorPage(page))
+  expect(page, 'node scripts/error-page.ts').toBe(errorPage(page))
   const errors = page.slice(page.indexOf('\n## Errors\n'))
   const rows = [...errors.matchAll(/^\| `(\w+)` \| ([^|]*) \| ([^|]*) \|$/gm)]
   expect(rows.filter(([, , meaning = '', remedy = '']) => meaning.trim() === '' || remedy.trim() === '')).toEqual([])

@@ -22,7 +22,7 @@ test('browsers are looked for where macOS and Windows install them', () => {
   expect(onWindows).toContain('C:\\Program Files (x86)\\Microsoft\\Edge\\Application\\msedge.exe')
 })
 
-test.each(['tsc', 'biome', 'vitest', 'tsx'])('%s starts without a shell or a PATH', (program) => {
+test.each(['tsc', 'biome', 'vitest'])('%s starts without a shell or a PATH', (program) => {
   const env = { ...process.env, PATH: '' }
   const { stdout } = spawnSync(...withoutShell(['npx', program, '--version']), { encoding: 'utf8', env })
   expect(stdout).toMatch(/\d+\.\d+\.\d+/)
@@ -36,8 +36,8 @@ function runWithoutBrowser(tier: string, ci: string): { status: number | null; l
   writeFileSync(join(cwd, 'package.json'), JSON.stringify({ scripts }))
   const main = fileURLToPath(new URL('../../scripts/stages/main.ts', import.meta.url))
   const env = { ...process.env, CI: ci, TABKEEPER_CHROMIUM: 'playwright', PLAYWRIGHT_BROWSERS_PATH: cwd }
-  const command = withoutShell(['npx', 'tsx', main, tier, 'smoke', 'sim-quick-walk'])
-  const { status, stdout } = spawnSync(...command, { cwd, env, encoding: 'utf8' })
+  const args = [main, tier, 'smoke', 'sim-quick-walk']
+  const { status, stdout } = spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8' })
   return { status, lines: stdout.trim().split('\n') }
 }
 

@@ -5,7 +5,7 @@ import * as tabkeeper from '../../../src/service-worker/index.ts'
 const troubles: string[] = []
 addEventListener('error', ({ message }) => troubles.push(message))
 addEventListener('unhandledrejection', ({ reason }) => troubles.push(String(reason?.stack ?? reason)))
-Object.assign(globalThis, { tabkeeper, troubles, __name: (named: unknown) => named })
+Object.assign(globalThis, { tabkeeper, troubles })
 
 addEventListener('message', (event: MessageEvent<string> & { waitUntil?(work: Promise<unknown>): void }) => {
   const answered = Promise.resolve()

@@ -31,8 +31,6 @@ export async function serveSite(folder: string, options: SiteOptions): Promise<S
     hasWebRtc ? '' : 'delete window.RTCPeerConnection',
     // A duplicated tab starts with a copy of the session storage.
     'if (location.hash) Object.assign(sessionStorage, JSON.parse(decodeURIComponent(location.hash.slice(1))))',
-    // tsx wraps functions in this helper.
-    'const __name = (named) => named',
     `window.day = (${application})(${JSON.stringify(settings)})`,
   ]
   writeFileSync(join(folder, 'index.html'), `${HEAD}<script>${script.join(';\n')}</script>`)

@@ -27,8 +27,6 @@ export interface Device<T extends Tab = Tab> {
   close(): Promise<void>
 }
 
-/** The compiler calls this function to keep the names of functions, and pages do not have it. */
-export const NAMES = 'globalThis.__name = (named) => named'
 export const PAGE = 'devices.html'
 
 /** Arguments and results are JSON. */
@@ -70,7 +68,6 @@ export async function startChromium(
 
 async function openTab(browser: Browser, device: string, url: string): Promise<ChromiumTab> {
   const page = await browser.newPage()
-  await page.evaluateOnNewDocument(NAMES)
   await page.goto(url)
   if (url.endsWith(PAGE)) await page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
   page.on('pageerror', (error) => console.error(`${device}: uncaught ${String(error)}`))

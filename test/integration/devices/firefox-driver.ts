@@ -1,7 +1,6 @@
 // Firefox on a device, and the process that controls it, which talk over a socket of the device.
 // The process that started this one sends `open` and `evaluate`, and gets one answer to each.
 import puppeteer, { type Page } from 'puppeteer-core'
-import { NAMES } from './device.ts'
 
 const [executablePath = '', url = ''] = process.argv.slice(2)
 const { host, hostname } = new URL(url)
@@ -35,7 +34,6 @@ async function obey(call: string | null): Promise<unknown> {
   if (call !== null) return await page?.evaluate(call)
   page = await browser.newPage()
   await page.goto(url)
-  await page.evaluate(NAMES)
   await page.waitForFunction("'tabkeeper' in window", { polling: 100 })
   return null
 }

@@ -11,7 +11,7 @@ import type { Network } from './network.ts'
 export async function startFirefox(network: Network, device: string, origin: string): Promise<Device> {
   const script = fileURLToPath(new URL('./firefox-driver.ts', import.meta.url))
   const path = execFileSync('sh', ['-c', 'command -v firefox-esr'], { encoding: 'utf8' }).trim()
-  const [command, args] = network.on(device, process.execPath, '--import', 'tsx', script, path, `${origin}/${PAGE}`)
+  const [command, args] = network.on(device, process.execPath, script, path, `${origin}/${PAGE}`)
   const child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   const waiting = new Map<number, (done: Done) => void>()
   child.on('message', (done: Done) => waiting.get(done.id)?.(done))

@@ -152,19 +152,7 @@ async function photosWhileMoving({ network, laptop, phone, guest }: Homes, route
 async function photosWithNode({ network, laptop, phone }: Homes, route: 'direct' | 'relayed'): Promise<void> {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-homes-'))
   const handlers = fileURLToPath(new URL('./node-handlers.ts', import.meta.url))
-  const args = [
-    '--import',
-    'tsx',
-    CLI.at(-1) as string,
-    'work',
-    handlers,
-    '--data',
-    data,
-    '--device',
-    'desktop',
-    '--queue',
-    'photos',
-  ]
+  const args = [...CLI, 'work', handlers, '--data', data, '--device', 'desktop', '--queue', 'photos']
   const env = { ...process.env, TABKEEPER_LINK: await laptop.evaluate(() => window.keeper.invitation()) }
   const node = spawn(...network.on('guest', process.execPath, ...args), { env, stdio: ['ignore', 'pipe', 'inherit'] })
   const exited = once(node, 'exit')

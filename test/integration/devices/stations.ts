@@ -13,7 +13,7 @@ export class Station {
 
   static async start(network: Network, device: string, args: readonly string[]): Promise<Station> {
     const script = fileURLToPath(new URL('./station.ts', import.meta.url))
-    const [command, words] = network.on(device, process.execPath, '--import', 'tsx', script, ...args)
+    const [command, words] = network.on(device, process.execPath, script, ...args)
     const child = spawn(command, words, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     const station = new Station(child)
     await new Promise<void>((resolve, reject) => {

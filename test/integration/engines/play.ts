@@ -168,6 +168,4 @@ export class Play {
   }
 }
 
-/** The compiler calls `__name` to keep the names of functions, and pages do not have it. */
-const inPage = (run: unknown, args: readonly unknown[]): string =>
-  `(globalThis.__name = (named) => named, ${run})(window.keeper, ...${JSON.stringify(args)})`
+const inPage = (run: unknown, args: readonly unknown[]): string => `(${run})(window.keeper, ...${JSON.stringify(args)})`

@@ -86,8 +86,6 @@ export class Cluster {
       if (ALARMS.test(message.text()) && !life.isOver) this.alarms.push(`${device.name} ${message.text()}`)
     })
     puppet.page.on('pageerror', (error) => this.alarms.push(`${device.name} has an uncaught ${error}`))
-    // tsx inserts calls of this function into code that is sent to a page.
-    await puppet.page.evaluate('globalThis.__name = (one) => one')
     const options = { ensemble: 'nemesis', secret: 'a secret of 16 bytes or more', signaling: [device.relay.url] }
     const tab = { puppet, life, opened: life.within(puppet.page.evaluate(install, options)) }
     device.tab = tab

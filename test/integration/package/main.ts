@@ -134,7 +134,7 @@ async function check(tarball: string, temporary: string): Promise<void> {
 
   await checkDeclarations(folder, bin('tsc'))
   say('its declarations match its code, and a strict program compiles without a `lib` of its own')
-  await run(bin('tsx'), ['scripts/api-report.ts', '--check'], top)
+  await run(process.execPath, ['scripts/api-report.ts', '--check'], top)
   say('its API is that of the report')
   checkBuildName(join(folder, 'node_modules/tabkeeper/lib'))
   say('page, workers and servers have the same name of the build')

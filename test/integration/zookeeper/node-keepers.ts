@@ -25,7 +25,7 @@ export async function withFourProcesses<T>(use: (cluster: Cluster) => Promise<T>
   const workers: ChildProcess[] = []
   try {
     while (workers.length < 4) {
-      const worker = fork(new URL('./node-worker.ts', import.meta.url), [server], { execArgv: ['--import', 'tsx'] })
+      const worker = fork(new URL('./node-worker.ts', import.meta.url), [server])
       workers.push(worker)
       await once(worker, 'message', { signal: AbortSignal.timeout(PATIENCE_MS) })
     }

@@ -1,12 +1,12 @@
 import { expect, test, vi } from 'vitest'
 import { processes } from '../../../src/node/index.ts'
-import { device, WITH_TSX } from './node-devices.ts'
+import { device } from './node-devices.ts'
 
 test('a child is replaced after an uncaught error or a failure, and only the bad task fails', async () => {
   const queue = (await device()).queue('q')
   const module = new URL('./engine/process-handlers.ts', import.meta.url)
   const onError = vi.fn()
-  await queue.worker(processes(module, { execArgv: WITH_TSX }), { onError })
+  await queue.worker(processes(module, { execArgv: ['--import', 'tsx'] }), { onError })
   const read = async (input: string): Promise<unknown> => (await queue.add('read', input)).result()
   const first = await read('good')
   expect(await read('unreadable')).toBe(first)
@@ -20,7 +20,7 @@ test('a child is replaced after an uncaught error or a failure, and only the bad
 
 test('the files that a child has returned outlast its replacement after a later item of the job', async () => {
   const queue = (await device()).queue('q')
-  await queue.worker(processes(new URL('./engine/process-handlers.ts', import.meta.url), { execArgv: WITH_TSX }))
+  await queue.worker(processes(new URL('./engine/process-handlers.ts', import.meta.url)))
   const job = await queue.map('write', [...Array(35).keys()])
   const whole = new Set<number>()
   const read = async (): Promise<void> => {

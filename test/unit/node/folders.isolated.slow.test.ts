@@ -16,7 +16,7 @@ import { BLOCKS, blockOf, TOPICS } from '../../integration/servers/stored-logs.t
 import { connected, overTcp } from '../../integration/zookeeper/clients.ts'
 import { Command, type CommandOptions } from './command.ts'
 import { foreignFolder, writeForeign } from './foreign-files.ts'
-import { closedLater, device, folder, group, HANDLERS, PATIENCE, WITH_TSX } from './node-devices.ts'
+import { closedLater, device, folder, group, HANDLERS, PATIENCE } from './node-devices.ts'
 import { openedInPlace, setClockTo } from './recorded.ts'
 import { SECRET } from './stored-jobs.ts'
 
@@ -144,7 +144,7 @@ describe("another program's folder stays unchanged", () => {
     const first = await device({ ...shared, create: 'always' }, { data: ofKeeper })
     const ensemble = { name: 'home', secret: shared.secret, signal: shared.signaling }
     closedLater(await Gateway.start({ listen, data: ofGateway, ensemble }))
-    const env = { TABKEEPER_LINK: await first.invitation(), NODE_OPTIONS: WITH_TSX.join(' ') }
+    const env = { TABKEEPER_LINK: await first.invitation() }
     const work = () =>
       start(['work', fileURLToPath(HANDLERS), '--slots', '1', '--queue', 'q', '--data', ofWorker], { env })
     // The second copy of the input goes to the gateway, because no other device has joined yet.

@@ -7,7 +7,7 @@ import { beforeAll, expect, test } from 'vitest'
 import * as page from '../../../src/index.ts'
 import * as node from '../../../src/node/index.ts'
 import { nextVersionLib } from '../../fixtures/next-version.ts'
-import { children, closedLater, folder, group, PATIENCE, WITH_TSX } from './node-devices.ts'
+import { children, closedLater, folder, group, PATIENCE } from './node-devices.ts'
 
 type Build = typeof page & typeof node
 
@@ -85,7 +85,7 @@ test('a child process with a newer module is refused with UpdateNeeded', async (
   const module = join(folder(), 'handlers.mjs')
   writeFileSync(module, `import { serveTasks } from '${nextIndex}'\nserveTasks({ echo: (value) => value })\n`)
   const queue = (await (await member())(today)).queue('q')
-  const newer = today.processes(pathToFileURL(module), { execArgv: WITH_TSX })
+  const newer = today.processes(pathToFileURL(module))
   await expect(queue.worker(newer)).rejects.toMatchObject({
     code: 'UpdateNeeded',
     message: asksToUpdate('this page'),

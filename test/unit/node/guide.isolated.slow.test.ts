@@ -23,8 +23,7 @@ async function runExample(program: string, whilePrinted: (line: string) => Promi
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-guide-'))
   const source = new URL('../../../src/node/index.ts', import.meta.url).href
   writeFileSync(join(folder, 'example.mts'), program.replace('tabkeeper/node', source))
-  const args = ['--import', import.meta.resolve('tsx'), 'example.mts']
-  const child = spawn(process.execPath, args, { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, ['example.mts'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = new Promise((resolve) => child.once('exit', resolve))
   try {
     const printed = new Promise<string>((resolve) => child.stdout.once('data', (text) => resolve(String(text))))

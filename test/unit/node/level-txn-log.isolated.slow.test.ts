@@ -35,7 +35,7 @@ function openElsewhere(at: string): string {
       (error) => error.code ?? error.message,
     )
     console.log(result)`
-  const args = ['--import', 'tsx', '--input-type=module', '--eval', program]
+  const args = ['--input-type=module', '--eval', program]
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   if (status !== 0) throw new Error(stderr)
   return stdout.trim()

@@ -1,6 +1,5 @@
 // Keepers in Node with real folders, sockets and child processes. All of them end with their test.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, vi } from 'vitest'
@@ -9,8 +8,7 @@ import { type NodeHostOptions, nodeHost, processes, SignalServer } from '../../.
 
 export const PATIENCE = { timeout: 60_000 }
 export const HANDLERS = new URL('./process-handlers.ts', import.meta.url)
-export const WITH_TSX = ['--import', createRequire(import.meta.url).resolve('tsx')]
-export const children = processes(HANDLERS, { execArgv: WITH_TSX })
+export const children = processes(HANDLERS)
 
 export function folder(): string {
   const path = mkdtempSync(join(tmpdir(), 'tabkeeper-test-'))

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { tempPath } from '../../../src/node/index.ts'
-import { children, device, folder, hanging, PATIENCE, untilEnded, WITH_TSX } from './node-devices.ts'
+import { children, device, folder, hanging, PATIENCE, untilEnded } from './node-devices.ts'
 import { MODULE, owner, slotsOf, work, workWith } from './work-command.ts'
 
 test.each(['pm2', 'systemd'])(
@@ -40,7 +40,7 @@ test('watching for signals does not keep them from ending the process', () => {
     process.kill(process.pid, 'SIGTERM')
     setTimeout(() => {}, 20_000)`
   const options = { encoding: 'utf8', env: { ...process.env, FORCE_COLOR: '0' } } as const
-  const ended = spawnSync(process.execPath, [...WITH_TSX, '--input-type=module', '-e', script], options)
+  const ended = spawnSync(process.execPath, ['--input-type=module', '-e', script], options)
   expect(ended).toMatchObject({ stdout: 'false\ntrue\n', signal: 'SIGTERM' })
 })
 
@@ -71,7 +71,7 @@ test.each([
     ${code}
     process.kill(process.pid, 'SIGTERM')
     setTimeout(() => {}, 20_000)`
-  expect(spawnSync(process.execPath, [...WITH_TSX, '--input-type=module', '-e', script]).signal).toBe('SIGTERM')
+  expect(spawnSync(process.execPath, ['--input-type=module', '-e', script]).signal).toBe('SIGTERM')
 })
 
 test('handlers and their programs can print after the reader of the output has gone', async () => {
@@ -101,7 +101,7 @@ const SMALL_TEMP = ['unshare', '-rm', 'sh', '-c', 'mount -t tmpfs -o size=6m tmp
 test('finished tasks leave room for the next, and a task without room is passed on', async () => {
   expect(spawnSync('unshare', ['-rm', 'true']).status, 'Install util-linux, and allow user namespaces.').toBe(0)
   const { queue, links } = await owner()
-  const env = { TABKEEPER_LINK: links.member, TMPDIR: folder(), TSX_DISABLE_CACHE: '1' }
+  const env = { TABKEEPER_LINK: links.member, TMPDIR: folder() }
   const command = workWith({ env, through: SMALL_TEMP }, MODULE, '--queue', 'q', '--data', folder(), '--slots', '1')
   const zeros = (size: number): Blob => new Blob([new Uint8Array(size)])
   for (let n = 0; n < 8; n++) await (await queue.add('copy', zeros(1_000_000))).result()

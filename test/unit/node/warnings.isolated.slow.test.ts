@@ -1,7 +1,7 @@
 // Node has some globals of a browser, and prints a warning when a program reads `localStorage`.
 import { expect, test } from 'vitest'
 import { run } from '../../integration/package/run.ts'
-import { folder, group, WITH_TSX } from './node-devices.ts'
+import { folder, group } from './node-devices.ts'
 
 const source = (path: string): string => JSON.stringify(new URL(`../../../src/${path}`, import.meta.url))
 
@@ -10,7 +10,7 @@ function outputOf(program: string): Promise<string> {
   const script = `process.on('warning', (warning) => console.log(warning.stack))
     const { Keeper } = await import(${source('index.ts')})
     ${program}`
-  return run(process.execPath, [...WITH_TSX, '--input-type=module', '-e', script], '.')
+  return run(process.execPath, ['--input-type=module', '-e', script], '.')
 }
 
 test('a server that renders a page is refused as no browser, without a warning', async () => {

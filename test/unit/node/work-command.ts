@@ -4,13 +4,12 @@ import { expect, onTestFinished } from 'vitest'
 import type { Keeper } from '../../../src/index.ts'
 import { readWorker } from '../../../src/task-model/records/worker-record.ts'
 import { Command, type CommandOptions } from './command.ts'
-import { device, group, HANDLERS, WITH_TSX } from './node-devices.ts'
+import { device, group, HANDLERS } from './node-devices.ts'
 
 export const MODULE = fileURLToPath(HANDLERS)
 
 export function workWith(options: CommandOptions, ...args: string[]): Command {
-  const env = { ...options.env, ...(args.includes(MODULE) && { NODE_OPTIONS: WITH_TSX.join(' ') }) }
-  const command = new Command(['work', ...args], { ...options, env })
+  const command = new Command(['work', ...args], options)
   onTestFinished(async () => {
     command.kill('SIGKILL')
     await command.exit

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 
 /** Runs the simulator's command, as CI does. */
 function sim(...args: readonly string[]) {
-  const { status, stdout } = spawnSync('npx', ['tsx', 'test/simulation/main.ts', ...args], { encoding: 'utf8' })
+  const { status, stdout } = spawnSync(process.execPath, ['test/simulation/main.ts', ...args], { encoding: 'utf8' })
   return { status, lines: stdout.trimEnd().split('\n') }
 }
 

@@ -7,8 +7,6 @@ import { application, type Settings } from '../page.ts'
 import { board } from './board.ts'
 
 const HEAD = '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><title>A board</title>'
-/** tsx wraps functions in this helper. */
-const NAME_HELPER = 'const __name = (named) => named'
 
 /**
  * Serves `index.html`, which runs the day's application on a board, and the empty `elsewhere.html`.
@@ -17,12 +15,11 @@ export async function serveBoard(folder: string, own: Omit<Settings, 'library'>)
   await copyLibrary(folder)
   const library = [
     `import * as tabkeeper from './lib/index.js'`,
-    NAME_HELPER,
     `export const Keeper = (window.board = (${board})(tabkeeper))`,
   ]
   writeFileSync(join(folder, 'board.js'), library.join(';\n'))
   const settings: Settings = { ...own, library: './board.js' }
-  const script = [SWITCH_ON, NAME_HELPER, `window.day = (${application})(${JSON.stringify(settings)})`]
+  const script = [SWITCH_ON, `window.day = (${application})(${JSON.stringify(settings)})`]
   writeFileSync(join(folder, 'index.html'), `${HEAD}<script>${script.join(';\n')}</script>`)
   writeFileSync(join(folder, 'elsewhere.html'), HEAD)
   return serveFolder(folder, { 'cache-control': 'max-age=86400' })

@@ -1,6 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -11,7 +10,6 @@ import { within } from '../cluster.ts'
 import { suspend } from '../faults.ts'
 
 const HANDLERS = fileURLToPath(new URL('./node-handlers.ts', import.meta.url))
-const WITH_TSX = CLI.includes('--import') ? [] : ['--import', createRequire(import.meta.url).resolve('tsx')]
 const EXITS_WITHIN = 60_000
 
 export interface NodeProgram {
@@ -34,7 +32,7 @@ export class NodeMember {
   isReady = false
   /** Once this is set, the member is started again with it when it ends with `UpdateNeeded`. */
   update: NodeProgram | null = null
-  #program: NodeProgram = { cli: [...WITH_TSX, ...CLI], handlers: HANDLERS }
+  #program: NodeProgram = { cli: CLI, handlers: HANDLERS }
   readonly #data = mkdtempSync(join(tmpdir(), 'tabkeeper-nemesis-'))
   readonly #onlog: (line: string) => void
   #link = ''
