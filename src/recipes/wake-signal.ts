@@ -1,3 +1,5 @@
+import type { Clock } from '../client/clock.ts'
+
 /**
  * Wakes a loop that waits for work. If `wake` is called while the loop is busy, the next `wait`
  * resolves immediately. Several such calls count as one.
@@ -20,5 +22,12 @@ export class WakeSignal {
       this.#wake = null
     }
     this.#hasRung = false
+  }
+
+  /** Like `wait`, but resolves after `ms` milliseconds at the latest. */
+  async waitAtMost(clock: Pick<Clock, 'after'>, ms: number): Promise<void> {
+    const cancel = clock.after(Math.max(0, ms), () => this.wake())
+    await this.wait()
+    cancel()
   }
 }
