@@ -27,7 +27,7 @@ function jobOf({ name, tier, command, runner, lane, needs = [] }: Stage): string
   }
   // Vitest limits the time to start a worker, and the other unit tests would leave it no idle core.
   if (runner === 'vitest' && lane === 'background') return 'simulation'
-  if (runner === 'vitest' || lane === 'all-cores' || name === 'knip') return 'unit'
+  if (runner === 'vitest' || ['types', 'lint', 'knip'].includes(name)) return 'unit'
   return 'integration'
 }
 

@@ -106,6 +106,9 @@ const TEST: Readonly<Record<string, Work>> = {
 
 const CI: Readonly<Record<string, Work>> = {
   'unit-slow': needing(SLOW_UNIT_NEEDS, onAllCores(vitest('--project', 'slow*'))),
+  // Three browsers and a member in Node keep both cores busy, and two such runs starve each other.
+  'nemesis-jobs': onAllCores(nemesis(20, '--workload', 'jobs')),
+  'nemesis-jobs-deploy': onAllCores(nemesis(20, '--workload', 'jobs', '--deploy')),
   'browser-1': shard(1),
   'browser-4': shard(4),
   'browser-2': shard(2),
@@ -118,8 +121,6 @@ const CI: Readonly<Record<string, Work>> = {
   'package-tutorial': npm('test:package', 'tutorial'),
   'package-node': npm('test:package', 'node-device'),
   'nemesis-leveldb': nemesis(30),
-  'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
-  'nemesis-jobs-deploy': nemesis(20, '--workload', 'jobs', '--deploy'),
   'nemesis-jobs-space': space('--only', 'one,three,drain-three,drain-cache'),
   'nemesis-webkit': inWebKit(nemesis(1, '--workload', 'jobs', '--engine', 'webkit')),
   'webkit-blobs': inWebKit(npm('test:webkit', '--dead-blobs')),
