@@ -60,11 +60,12 @@ export function chooseParent(
 /**
  * Writes a fork's first log into an empty database. The record with the ensemble and replica ids
  * (`identity`) is written last, because a database without it counts as unfinished and is deleted.
+ * The call may be repeated after a failure.
  */
 export async function writeFork(
   db: Database,
   { ensemble, replica }: Identity,
-  { epoch, base, config, snapshot }: FirstLog,
+  { epoch, base, config, snapshot }: FirstLog & { readonly snapshot: readonly Uint8Array[] },
   forkedFrom: Ancestry,
 ): Promise<void> {
   // The serial distinguishes snapshots at the same zxid. This is the log's first one.

@@ -91,7 +91,10 @@ export async function deleteLog(
   await journals.remove(identity)
 }
 
-/** Takes the lock of a new replica, initializes its database with the idempotent `write`, and opens it. */
+/**
+ * Takes the lock of a new replica, calls `write` to initialize its database, and opens the log.
+ * `write` must be idempotent, because it is repeated if it finds no space.
+ */
 export async function createIdentity(
   identity: Identity,
   options: ClaimOptions,

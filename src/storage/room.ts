@@ -85,8 +85,9 @@ export function freeSpace(wanted: number, least: number = SMALLEST): Promise<num
 export const hasRoom = async (bytes: number): Promise<boolean> => (await freeSpace(bytes, bytes)) >= bytes
 
 /**
- * Calls the idempotent `write`. If it finds no space, it is repeated once while no allocation exists,
- * because a measurement may have taken the space, in another tab or before the browser was killed.
+ * Calls the idempotent `write`, and repeats it once if it finds no space. A measurement may have
+ * taken the space, in another tab or before the browser was killed. So the second call waits for a
+ * running measurement, for `ANSWER_MS` at most, and deletes the allocation.
  */
 export async function despiteMeasurement<T>(write: () => Promise<T>): Promise<T> {
   try {
