@@ -235,7 +235,7 @@ for (const [log, measurement] of [
       const stream = await (await folder.getFileHandle('probe', { create: true })).createWritable()
       await stream.truncate(40e6)
       if (!isRunning) return stream.close()
-      // The open stream keeps the file from being deleted, until a worker waits for the measurement.
+      // The open stream keeps the file from being deleted, until a worker waits for the lock.
       void navigator.locks.request('tabkeeper-space', async () => {
         while (!(await navigator.locks.query()).pending?.some(({ name }) => name === 'tabkeeper-space'))
           await new Promise((resolve) => setTimeout(resolve, 20))

@@ -41,7 +41,7 @@ export async function branchesOf(folder: URL, what: () => Promise<void>): Promis
   return { total, missed: numbered(missed.sort()) }
 }
 
-/** Returns a branch's first line. Node replaces types with spaces, so the offsets fit the source. */
+/** Returns a branch's first line. Node replaces types with spaces, which keeps the offsets. */
 function lineOf(source: string, { startOffset, endOffset }: Profiler.CoverageRange): string {
   // A block's opening bracket belongs to the line of its condition. The first statement inside
   // identifies the block better.

@@ -43,7 +43,7 @@ async function runAndDelete(): Promise<void> {
   expect(await itemIds()).toEqual([])
 }
 
-/** Resumes a job whose `stored` items are run and deleted while the writer compares their inputs. */
+/** Resumes a job whose `stored` items are run and deleted while the writer compares inputs. */
 async function resume(stored: readonly unknown[], rest: Iterable<unknown>, options: MapOptions = {}) {
   async function* interrupted(): AsyncGenerator<unknown> {
     yield* stored
