@@ -56,8 +56,9 @@ export class VirtualTime implements Clock {
     const until = this.#now + ms
     await settled()
     for (;;) {
-      const next = this.#timers.filter((one) => one.at <= until).sort((a, b) => a.at - b.at)[0]
-      if (next === undefined) break
+      let next = this.#timers[0]
+      for (const one of this.#timers) if (next !== undefined && one.at < next.at) next = one
+      if (next === undefined || next.at > until) break
       this.#now = Math.max(this.#now, next.at)
       this.#timers = this.#timers.filter((one) => one !== next)
       next.then()
