@@ -144,7 +144,7 @@ describe("another program's folder stays unchanged", () => {
     const first = await device({ ...shared, create: 'always' }, { data: ofKeeper })
     const ensemble = { name: 'home', secret: shared.secret, signal: shared.signaling }
     closedLater(await Gateway.start({ listen, data: ofGateway, ensemble }))
-    const env = { TABKEEPER_LINK: await first.invitation() }
+    const env = { TABKEEPER_LINK: await first.invitation(), NODE_OPTIONS: '--import tsx' }
     const work = () =>
       start(['work', fileURLToPath(HANDLERS), '--slots', '1', '--queue', 'q', '--data', ofWorker], { env })
     // The second copy of the input goes to the gateway, because no other device has joined yet.
