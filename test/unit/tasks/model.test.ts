@@ -32,22 +32,23 @@ test('readAhead counts the items that have ended and were deleted while the inpu
   expect(await play({ ...SETTINGS, isInLeadersProcess: true, ordered: [], steps })).toEqual([])
 })
 
+const plain: TaskStep = {
+  object: 0,
+  group: 'g',
+  priority: 0,
+  timing: 'now',
+  hasFile: false,
+  after: [],
+  runsAnyway: false,
+  retries: 0,
+  failures: 0,
+  takes: 0,
+  repeats: null,
+  sibling: 0,
+}
+const add = (...tasks: TaskStep[]): AddStep => ({ kind: 'add', name: 'a', via: 'addAll', isAwaited: true, tasks })
+
 test('a program names no dependency that retention may delete during the call', async () => {
-  const plain: TaskStep = {
-    object: 0,
-    group: 'g',
-    priority: 0,
-    timing: 'now',
-    hasFile: false,
-    after: [],
-    runsAnyway: false,
-    retries: 0,
-    failures: 0,
-    takes: 0,
-    repeats: null,
-    sibling: 0,
-  }
-  const add = (...tasks: TaskStep[]): AddStep => ({ kind: 'add', name: 'a', via: 'addAll', isAwaited: true, tasks })
   const steps: Program['steps'] = [
     { kind: 'task worker', place: 'page' },
     add(plain, plain),
@@ -57,4 +58,31 @@ test('a program names no dependency that retention may delete during the call', 
     add({ ...plain, hasFile: true }, { ...plain, after: [0] }),
   ]
   expect(await play({ ...SETTINGS, ordered: ['g'], steps })).toEqual([])
+})
+
+test.each([0, 1] as const)(
+  'a task whose dependency has failed stops its group once it is stored (next priority: %i)',
+  async (priority) => {
+    const steps: Program['steps'] = [
+      { kind: 'task worker', place: 'Web Worker' },
+      add({ ...plain, group: 'h', failures: 1 }),
+      // The file delays both calls. The dispatcher then sees their tasks together, and one with
+      // another priority need not wait for the blocked one, which has not failed yet.
+      { ...add({ ...plain, hasFile: true, after: [0] }), isAwaited: false },
+      add({ ...plain, priority }),
+    ]
+    expect(await play({ ...SETTINGS, stopOnFailure: true, ordered: ['g'], steps })).toEqual([])
+  },
+)
+
+test('a task that runs anyway may start before retryDeadLetters has reached its dependency', async () => {
+  const steps: Program['steps'] = [
+    { kind: 'task worker', place: 'page' },
+    add({ ...plain, failures: 1 }),
+    add({ ...plain, group: 'h', after: [0] }),
+    // Only the stopped group holds this task. The first task is retried before the second one.
+    add({ ...plain, after: [1], runsAnyway: true }),
+    { kind: 'retry all' },
+  ]
+  expect(await play({ ...SETTINGS, isInLeadersProcess: true, stopOnFailure: true, ordered: ['g'], steps })).toEqual([])
 })

@@ -38,6 +38,8 @@ export interface Terms {
 
 interface Task extends Terms {
   readonly addedAt: number
+  /** When its call resolved. A file's copy can make that much later than `addedAt`. */
+  storedAt: number
   state: Outcome
   dueAt: number
   /** From this time on it has a place in its group. */
@@ -64,6 +66,8 @@ export class PlainQueue {
   isPaused = false
   /** When each paused job was paused. */
   readonly pausedJobs = new Map<string, number>()
+  /** The tasks that a pending `retryDeadLetters` retries, one after another. */
+  readonly retrying = new Set<string>()
   readonly #settings: Settings
   readonly #now: () => number
 
@@ -84,7 +88,7 @@ export class PlainQueue {
     const now = this.#now()
     const dueAt = now + terms.delay
     const placedAt = terms.delay === 0 || terms.isDebounced ? now : dueAt + SLACK
-    const times = { addedAt: now, dueAt, placedAt, endedAt: 0 }
+    const times = { addedAt: now, storedAt: Number.POSITIVE_INFINITY, dueAt, placedAt, endedAt: 0 }
     const run = { awaited: terms.after, retriesLeft: terms.retries, hasBegun: false, hasSucceeded: false }
     const holders = [...this.tasks.values()].filter(
       ({ dedup, state, endedAt }) =>
@@ -113,6 +117,7 @@ export class PlainQueue {
   /** Checks the id of the handle that a call has returned. Another id means that it has joined. */
   added(id: string, handleId: string): void {
     const task = this.get(id)
+    task.storedAt = Math.min(task.storedAt, this.#now())
     if (handleId !== id) {
       const isDuplicate = task.isOptional && this.get(handleId).dedup?.key === task.dedup?.key
       this.require(isDuplicate, 'outcome', `the call for ${id} returns ${handleId}`)
@@ -147,8 +152,11 @@ export class PlainQueue {
     this.require(!this.isPaused, 'start', `${id} starts in a paused queue`)
     this.require(this.#now() >= task.dueAt, 'start', `${id} starts before it is due`)
     if (!task.hasBegun) {
-      for (const other of task.awaited)
-        this.require(this.get(other).state !== 'open', 'start', `${id} starts before ${other}`)
+      for (const other of task.awaited) {
+        // Only a task that is retried too is promised to wait for the retry of its dependency.
+        const mayStillBeFailed = this.retrying.has(other) && !this.retrying.has(id)
+        this.require(this.get(other).state !== 'open' || mayStillBeFailed, 'start', `${id} starts before ${other}`)
+      }
       if (this.#isOrdered(task)) this.#checkTurn(task)
     }
     task.hasBegun = true
@@ -286,9 +294,12 @@ export class PlainQueue {
     }
     const mayPass = this.#isNeeded(task)
     for (const other of this.#older(task)) {
-      const isWaiting = other.state === 'open' && !other.isOptional && other.placedAt <= this.#now()
+      // A task fails because of a dependency only once it is stored. It has its place until then.
+      const hasFailed = other.hasBegun || Math.max(other.endedAt, other.storedAt) + SLACK < this.#now()
+      const hasStopped = this.#stops(other) && hasFailed
+      const hasPlace = other.state === 'open' || this.#stops(other)
+      const isWaiting = hasPlace && !other.isOptional && other.placedAt <= this.#now()
       const isAhead = isWaiting && other.priority === task.priority && !mayPass
-      const hasStopped = this.#stops(other) && (other.hasBegun || other.endedAt + SLACK < this.#now())
       const isPlain = other.addedAt === task.addedAt && other.delay === 0 && other.after.length === 0
       this.require(!isAhead && !hasStopped, isPlain ? 'order of calls' : 'order', `${task.id} overtakes ${other.id}`)
     }
