@@ -57,11 +57,16 @@ function settled<T>(request: IDBOpenDBRequest, name: string, late: (value: T) =>
       end()
       resolve(request.result as T)
     }
+    let upgrade: IDBTransaction | null = null
+    request.addEventListener('upgradeneeded', () => {
+      upgrade = request.transaction
+    })
     request.onerror = () => {
       if (isOver) return
       end()
-      const error = request.error
-      reject(storageFailed(`database ${name}: ${error?.message ?? 'cannot be opened'}`, error))
+      // If an upgrade is aborted, only its transaction knows why, for example for lack of space.
+      const error = upgrade?.error ?? request.error
+      reject(storageFailed(`database ${name}: ${error ?? 'cannot be opened'}`, error))
     }
   })
 }

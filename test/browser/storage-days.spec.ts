@@ -216,35 +216,81 @@ test('a browser restored from a backup detects it, and does not vote until it ha
   }
 })
 
+/** Restarts the browser, and opens a page in which a measurement of the space has taken all of it. */
+async function restartMeasuring(measurement: 'is running' | 'was interrupted'): Promise<Puppet> {
+  await puppets.quit()
+  await puppets.start()
+  const tab = await puppets.open()
+  await tab.page.evaluate(async (isRunning) => {
+    const root = await navigator.storage.getDirectory()
+    const folder = await root.getDirectoryHandle('tabkeeper-space', { create: true })
+    const stream = await (await folder.getFileHandle('probe', { create: true })).createWritable()
+    await stream.truncate(40e6)
+    if (!isRunning) return stream.close()
+    // The open stream keeps the file from being deleted, until a write waits for the measurement.
+    void navigator.locks.request('tabkeeper-space', async () => {
+      while (!(await navigator.locks.query()).pending?.some(({ name }) => name === 'tabkeeper-space'))
+        await new Promise((resolve) => setTimeout(resolve, 20))
+      await stream.abort()
+    })
+  }, measurement === 'is running')
+  const session = await tab.page.createCDPSession()
+  await session.send('Storage.overrideQuotaForOrigin', { origin: puppets.origin, quotaSize: 40e6 })
+  return tab
+}
+
 for (const [log, measurement] of [
   ['its log', 'was interrupted'],
   ['its log', 'is running'],
   ['a new log', 'is running'],
-])
+] as const)
   test(`a page opens ${log} although a measurement of the space ${measurement}, and has taken all of it`, async () => {
     const [first] = (await voters(puppets, 'measured', 1)) as [Puppet]
     await create(first, '/kept')
     await first.page.evaluate(() => window.keeper.close())
-    await puppets.quit()
-    await puppets.start()
 
-    const tab = await puppets.open()
-    await tab.page.evaluate(async (isRunning) => {
-      const root = await navigator.storage.getDirectory()
-      const folder = await root.getDirectoryHandle('tabkeeper-space', { create: true })
-      const stream = await (await folder.getFileHandle('probe', { create: true })).createWritable()
-      await stream.truncate(40e6)
-      if (!isRunning) return stream.close()
-      // The open stream keeps the file from being deleted, until a worker waits for the lock.
-      void navigator.locks.request('tabkeeper-space', async () => {
-        while (!(await navigator.locks.query()).pending?.some(({ name }) => name === 'tabkeeper-space'))
-          await new Promise((resolve) => setTimeout(resolve, 20))
-        await stream.abort()
-      })
-    }, measurement === 'is running')
-    const session = await tab.page.createCDPSession()
-    await session.send('Storage.overrideQuotaForOrigin', { origin: puppets.origin, quotaSize: 40e6 })
+    const tab = await restartMeasuring(measurement)
     await openKeeper(tab, log === 'its log' ? 'measured' : 'another', 10_000)
     await create(tab, '/w')
     expect((await childrenOf(tab, '/')).includes('kept')).toBe(log === 'its log')
+  })
+
+test('a new browser opens its first log although a measurement of the space was interrupted', async () => {
+  const tab = await restartMeasuring('was interrupted')
+  await openKeeper(tab, 'first', 10_000)
+  await create(tab, '/w')
+  expect(await childrenOf(tab, '/')).toContain('w')
+})
+
+test('a new browser whose disk is full names that as the reason why it cannot open', async () => {
+  const { page } = await puppets.open()
+  const session = await page.createCDPSession()
+  await session.send('Storage.overrideQuotaForOrigin', { origin: puppets.origin, quotaSize: 1 })
+  const [open, openGroup] = await page.evaluate(async () => {
+    const { Keeper } = window.tabkeeper
+    return [
+      await Keeper.open({ ensemble: 'full' }).then(String, String),
+      await Keeper.openGroup({ name: 'full', onInvitation: () => true }).then(String, String),
+    ]
+  })
+  expect(open).toContain('QuotaExceededError')
+  expect(openGroup).toContain('Free some space.')
+})
+
+for (const [browser, measurement] of [
+  ['a new', 'was interrupted'],
+  ['a used', 'was interrupted'],
+  ['a used', 'is running'],
+] as const)
+  test(`${browser} browser remembers a group although a measurement of the space ${measurement}`, async () => {
+    const openGroup = ({ page }: Puppet, name: string): Promise<string> =>
+      page.evaluate(async (group) => {
+        const keeper = await window.tabkeeper.Keeper.openGroup({ name: group, onInvitation: () => true })
+        await keeper.close()
+        return keeper.ensemble
+      }, name)
+    if (browser === 'a used') await openGroup(await puppets.open(), 'earlier')
+
+    const created = await openGroup(await restartMeasuring(measurement), 'notes')
+    expect(await openGroup(await puppets.open(), 'notes')).toBe(created)
   })

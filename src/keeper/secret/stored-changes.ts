@@ -8,7 +8,7 @@ import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
-import { isOutOfSpace } from '../../storage/room.ts'
+import { despiteMeasurement, isOutOfSpace } from '../../storage/room.ts'
 import type { SpaceNeeded } from './free-space.ts'
 
 export type Secret = string | Uint8Array
@@ -40,8 +40,9 @@ export interface SecretChange {
 
 const STORE = 'changes'
 
+/** Calls the idempotent `act` with the open database. */
 async function using<T>(name: string, act: (db: IDBPDatabase) => Promise<T>): Promise<T> {
-  try {
+  const run = async (): Promise<T> => {
     const db = await openDB(changesDatabase(name), 1, {
       upgrade(created, _from, _to, { done }) {
         // If the browser aborts the upgrade, `openDB` rejects too.
@@ -49,7 +50,10 @@ async function using<T>(name: string, act: (db: IDBPDatabase) => Promise<T>): Pr
         created.createObjectStore(STORE, { keyPath: 'child' })
       },
     })
-    return await act(db).finally(() => db.close())
+    return act(db).finally(() => db.close())
+  }
+  try {
+    return await despiteMeasurement(run)
   } catch (cause) {
     const code = isOutOfSpace(cause) ? 'QuotaExceeded' : 'StorageFailed'
     throw new KeeperError(code, `The change of the secret cannot be stored or read (${cause}).`, { cause })
