@@ -66,8 +66,11 @@ export class PlainQueue {
   isPaused = false
   /** When each paused job was paused. */
   readonly pausedJobs = new Map<string, number>()
-  /** The tasks that a pending `retryDeadLetters` retries, one after another. */
-  readonly retrying = new Set<string>()
+  /**
+   * The tasks that a pending `retryDeadLetters` retries one after another, and until when a task
+   * that was assigned before their retry may start.
+   */
+  readonly retrying = new Map<string, number>()
   readonly #settings: Settings
   readonly #now: () => number
 
@@ -154,10 +157,11 @@ export class PlainQueue {
     if (!task.hasBegun) {
       for (const other of task.awaited) {
         // Only a task that is retried too is promised to wait for the retry of its dependency.
-        const mayStillBeFailed = this.retrying.has(other) && !this.retrying.has(id)
+        const mayStillBeFailed = this.#now() < (this.retrying.get(other) ?? 0) && !this.retrying.has(id)
         this.require(this.get(other).state !== 'open' || mayStillBeFailed, 'start', `${id} starts before ${other}`)
       }
       if (this.#isOrdered(task)) this.#checkTurn(task)
+      if (this.retrying.has(id)) this.retrying.set(id, this.#now() + SLACK)
     }
     task.hasBegun = true
   }
