@@ -5,4 +5,4 @@ import { nextVersionLib } from '../../test/fixtures/next-version.ts'
 import { buildPackage } from '../../test/fixtures/prebuilt.ts'
 
 await Promise.all([buildPackage().then(saveSite), nextVersionLib()])
-await buildApplications(configOf('applications', true))
+await buildApplications(configOf('applications', { isShared: true }))

@@ -42,7 +42,7 @@ const PAGES = {
 export type BuildName = keyof typeof PAGES
 
 /** Returns the configuration of a build. Without `isShared`, its folder belongs to this process. */
-export const configOf = (name: BuildName, isShared: boolean): InlineConfig => ({
+export const configOf = (name: BuildName, { isShared }: { readonly isShared: boolean }): InlineConfig => ({
   root: top,
   configFile: `${top}examples/vite.config.ts`,
   logLevel: 'error',

@@ -7,7 +7,7 @@ import { test as base } from './fixtures.ts'
 async function serveApplications(name: BuildName): Promise<string> {
   // Several stages need the applications, but only one needs the OCR example.
   const isBuilt = IS_PREBUILT && name === 'applications'
-  const config = configOf(name, isBuilt)
+  const config = configOf(name, { isShared: isBuilt })
   if (!isBuilt) await buildApplications(config)
   const { httpServer } = await preview(config)
   const address = httpServer.address() as AddressInfo
