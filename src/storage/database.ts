@@ -120,20 +120,23 @@ export async function deleteDatabase(databases: IDBFactory, name: string): Promi
   await settled<unknown>(databases.deleteDatabase(name), name, () => {})
 }
 
-/** Opens the database with the store `browser`, and generates the profile's id on first use. */
-export async function openBrowserDatabase(
+/** Opens a database that has only one version. `create` adds its stores on first use. */
+export async function openOrCreate(
   databases: IDBFactory,
-  name: string = BROWSER_DATABASE,
+  name: string,
+  create: (database: IDBDatabase) => unknown,
 ): Promise<IDBPDatabase> {
   const database = await retryAborted(() => {
     const request = databases.open(name, 1)
-    request.onupgradeneeded = () => {
-      request.result.createObjectStore('browser').put(crypto.randomUUID(), 'id')
-    }
+    request.onupgradeneeded = () => create(request.result)
     return settled<IDBDatabase>(request, name, (late) => late.close())
   })
   return wrap(database)
 }
+
+/** Opens the database with the store `browser`, and generates the profile's id on first use. */
+export const openBrowserDatabase = (databases: IDBFactory, name: string = BROWSER_DATABASE): Promise<IDBPDatabase> =>
+  openOrCreate(databases, name, (created) => created.createObjectStore('browser').put(crypto.randomUUID(), 'id'))
 
 /** Returns the random id of this browser profile, whose replicas are one failure domain. */
 export async function browserId(databases: IDBFactory, name: string): Promise<string> {

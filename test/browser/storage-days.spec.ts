@@ -216,7 +216,7 @@ test('a browser restored from a backup detects it, and does not vote until it ha
   }
 })
 
-/** Restarts the browser, and opens a page in which a measurement of the space has taken all of it. */
+/** Restarts the browser, and opens a page in which a measurement has taken all the space. */
 async function restartMeasuring(measurement: 'is running' | 'was interrupted'): Promise<Puppet> {
   await puppets.quit()
   await puppets.start()

@@ -3,11 +3,11 @@
  * in IndexedDB before a signaling server learns of it. From then on, the server's log of the old
  * ensemble can be opened only with the data that is stored here.
  */
-import { type IDBPDatabase, openDB } from 'idb'
-import { swallow } from '../../base/debug.ts'
+import type { IDBPDatabase } from 'idb'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
+import { openOrCreate } from '../../storage/database.ts'
 import { despiteMeasurement, isOutOfSpace } from '../../storage/room.ts'
 import type { SpaceNeeded } from './free-space.ts'
 
@@ -43,13 +43,9 @@ const STORE = 'changes'
 /** Calls the idempotent `act` with the open database. */
 async function using<T>(name: string, act: (db: IDBPDatabase) => Promise<T>): Promise<T> {
   const run = async (): Promise<T> => {
-    const db = await openDB(changesDatabase(name), 1, {
-      upgrade(created, _from, _to, { done }) {
-        // If the browser aborts the upgrade, `openDB` rejects too.
-        done.catch(swallow())
-        created.createObjectStore(STORE, { keyPath: 'child' })
-      },
-    })
+    const db = await openOrCreate(indexedDB, changesDatabase(name), (created) =>
+      created.createObjectStore(STORE, { keyPath: 'child' }),
+    )
     return act(db).finally(() => db.close())
   }
   try {

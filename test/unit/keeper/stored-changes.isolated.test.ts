@@ -1,5 +1,5 @@
 import 'fake-indexeddb/auto'
-import { afterEach, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import { type SecretChange, storedChanges, updateChanges } from '../../../src/keeper/secret/stored-changes.ts'
 import { MemoryLocks } from '../storage/locks.ts'
@@ -10,22 +10,27 @@ const changeTo = (child: string): SecretChange => ({
   secrets: { old: 'old', next: child },
 })
 
+beforeEach(() => {
+  vi.stubGlobal('navigator', { userAgent: 'Chrome/140', locks: new MemoryLocks() })
+})
+
 afterEach(() => {
   vi.restoreAllMocks()
   vi.unstubAllGlobals()
 })
 
-/** Replaces one change by another in Chromium, which aborts so many transactions for lack of space. */
+/** Only fake-indexeddb has this method, which aborts with the named error. */
+const refuse = (transaction: IDBTransaction): void =>
+  (transaction as unknown as { _abort(name: string): void })._abort('QuotaExceededError')
+
+/** Replaces one change by another, and aborts so many transactions for lack of space. */
 async function replace(name: string, times: number): Promise<unknown> {
   await updateChanges(name, [], changeTo('first'))
-  vi.stubGlobal('navigator', { userAgent: 'Chrome/140', locks: new MemoryLocks() })
   const { put } = IDBObjectStore.prototype
   let left = times
   vi.spyOn(IDBObjectStore.prototype, 'put').mockImplementation(function (this: IDBObjectStore, value) {
     const request = put.call(this, value)
-    // Only fake-indexeddb has this method, which aborts with the named error.
-    const transaction = this.transaction as unknown as { _abort(name: string): void }
-    if (left-- > 0) request.addEventListener('success', () => transaction._abort('QuotaExceededError'))
+    if (left-- > 0) request.addEventListener('success', () => refuse(this.transaction))
     return request
   })
   return updateChanges(name, [changeTo('first')], changeTo('second'))
@@ -34,6 +39,17 @@ async function replace(name: string, times: number): Promise<unknown> {
 it('stores a change of the secret although a measurement had taken the space', async () => {
   await replace('measured', 1)
   expect(await storedChanges('measured')).toEqual([changeTo('second')])
+})
+
+it('creates the database although a measurement had taken the space', async () => {
+  const { createObjectStore } = IDBDatabase.prototype
+  vi.spyOn(IDBDatabase.prototype, 'createObjectStore').mockImplementationOnce(function (this: IDBDatabase, ...args) {
+    const store = createObjectStore.apply(this, args)
+    store.count().addEventListener('success', () => refuse(store.transaction))
+    return store
+  })
+  await updateChanges('new', [], changeTo('first'))
+  expect(await storedChanges('new')).toEqual([changeTo('first')])
 })
 
 it('rejects with QuotaExceeded, and keeps the stored change, if the disk is full', async () => {

@@ -17,7 +17,8 @@ const TERMS = { name: 'shop', demandReadable, allowsJournal: () => false }
 /** Makes the databases of this browser impossible to delete, as real browsers sometimes do. */
 const refuseToDelete = (databases: globalThis.IDBFactory) =>
   vi.spyOn(databases, 'deleteDatabase').mockImplementation(() => {
-    const request = { error: new DOMException('Internal error deleting database.', 'UnknownError') }
+    const error = new DOMException('Internal error deleting database.', 'UnknownError')
+    const request = Object.assign(new EventTarget(), { error })
     setTimeout(() => (request as IDBOpenDBRequest).onerror?.(new Event('error')))
     return request as IDBOpenDBRequest
   })
