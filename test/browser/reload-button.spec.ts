@@ -138,7 +138,7 @@ const applicationOf = (release: string): string => `${HEAD}<h1>${release}</h1>
   <script>navigator.serviceWorker.register('/service-worker.js')</script>
   <script type="module">${PROGRAM}; window.keeper = keeper</script>`
 
-for (const update of ['is not downloaded yet', 'is waiting'] as const) {
+for (const update of ['is not downloaded yet', 'is waiting', 'is waiting while the page sends requests'] as const) {
   test(`the button of offline.md gets past cached files if the update ${update}`, async ({
     nextLib,
     context,
@@ -167,13 +167,20 @@ for (const update of ['is not downloaded yet', 'is waiting'] as const) {
       await expect(buttonOf(page)).toBeVisible()
 
       deployed = 'next'
-      if (update === 'is waiting') {
+      if (update !== 'is not downloaded yet') {
         await page.evaluate(async () => void (await (await navigator.serviceWorker.ready).update()))
         const isWaiting = async () => (await navigator.serviceWorker.ready).waiting !== null
         await expect.poll(() => page.evaluate(isWaiting)).toBe(true)
         await page.reload()
         await expect(page.getByRole('heading')).toHaveText('current')
       }
+      // A request that arrives while Chromium stops the old service worker starts that one again.
+      if (update === 'is waiting while the page sends requests')
+        await buttonOf(page).evaluate((button) =>
+          button.addEventListener('click', async () => {
+            for (const end = performance.now() + 700; performance.now() < end;) await fetch('/')
+          }),
+        )
       await buttonOf(page).click()
       await expect(page.getByRole('heading')).toHaveText('next')
       await page.waitForFunction(isConnected)
