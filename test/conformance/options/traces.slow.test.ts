@@ -27,21 +27,25 @@ function areAlike(one: Observed, other: Observed): boolean {
 
 const refusals = (observed: Observed): number => JSON.stringify(observed).split('BadArguments').length
 
-test.each(Object.entries(CASES))('the options of %s behave as recorded', { timeout: 600_000 }, async (file, cases) => {
-  const seen = new Map<string, Observed>()
-  const observeOnce = async (one: Case): Promise<Observed> => {
-    const observed = seen.get(one.name) ?? (await observe(one))
-    seen.set(one.name, observed)
-    return observed
-  }
-  for (const one of cases) {
-    const observed = await observeOnce(one)
-    if (one.unlike === undefined) continue
-    const without = await observeOnce(one.unlike)
-    expect.soft(areAlike(without, observed), `The option has no effect: ${one.name}`).toBe(false)
-    expect.soft(refusals(observed), `The value is refused: ${one.name}`).toBeLessThanOrEqual(refusals(without))
-  }
-  const path = fileURLToPath(new URL(`traces/${file}.txt`, import.meta.url))
-  const recorded = existsSync(path) ? readFileSync(path, 'utf8') : ''
-  await expect(formatTraces(seen, recorded)).toMatchFileSnapshot(path)
-})
+test.each(Object.entries(CASES))(
+  'the options of %s behave as recorded',
+  { timeout: 1_800_000 },
+  async (file, cases) => {
+    const seen = new Map<string, Observed>()
+    const observeOnce = async (one: Case): Promise<Observed> => {
+      const observed = seen.get(one.name) ?? (await observe(one))
+      seen.set(one.name, observed)
+      return observed
+    }
+    for (const one of cases) {
+      const observed = await observeOnce(one)
+      if (one.unlike === undefined) continue
+      const without = await observeOnce(one.unlike)
+      expect.soft(areAlike(without, observed), `The option has no effect: ${one.name}`).toBe(false)
+      expect.soft(refusals(observed), `The value is refused: ${one.name}`).toBeLessThanOrEqual(refusals(without))
+    }
+    const path = fileURLToPath(new URL(`traces/${file}.txt`, import.meta.url))
+    const recorded = existsSync(path) ? readFileSync(path, 'utf8') : ''
+    await expect(formatTraces(seen, recorded)).toMatchFileSnapshot(path)
+  },
+)

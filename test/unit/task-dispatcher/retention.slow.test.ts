@@ -113,9 +113,7 @@ test('a result is kept until the task that depends on it has ended, whatever hap
   }
 })
 
-test('a page that asks late for the results of 1500 tasks gets all, and later a reason', {
-  timeout: 60_000,
-}, async () => {
+test('a page that asks late for the results of 1500 tasks gets all, and later a reason', async () => {
   const tabs = new QueueTabs()
   tabs.isInLeadersProcess = true
   await tabs.dispatch()

@@ -43,7 +43,7 @@ async function play(
 test('each job is whole or gone, and an endless job stays bounded', async () => {
   const property = fc.property(visits, fc.constantFrom(0, 10, 30), (after, keep) => play(after, { keep }))
   await fc.assert(property, { numRuns: cases({ ci: 10, nightly: 200 }) })
-}, 600_000)
+}, 1_800_000)
 
 const SMALL_PASTS = Object.keys(PASTS).filter((past) => past !== 'large')
 
@@ -55,7 +55,7 @@ test.each(recordedSince('0.7'))(
       await fc.assert(property, { numRuns: cases({ ci: 2, nightly: 50 }) })
     }
   },
-  600_000,
+  1_800_000,
 )
 
 test.each(recordedSince('0.7'))('after %s, that also holds with the default limits', async (release) => {

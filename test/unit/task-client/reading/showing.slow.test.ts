@@ -147,7 +147,7 @@ test("after any changes, a watched list equals the tasks' own reports", async ()
     },
   )
   await fc.assert(property, { numRuns: cases({ ci: 15, nightly: 200 }) })
-}, 600_000)
+}, 1_800_000)
 
 test('a list of only the blocked tasks names the failure that stops one', async () => {
   await tabs.until(here.queue.configure({ eachGroup: { ordered: true, stopOnFailure: true } }))

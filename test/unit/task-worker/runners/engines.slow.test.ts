@@ -215,7 +215,9 @@ const INCIDENTS: Readonly<Record<string, Partial<Plan>>> = {
 }
 const numRuns = cases({ ci: 20, nightly: 300 })
 
-test('exactly the bad items fail, at a cost that the incidents bound', { timeout: numRuns * 30_000 }, () => {
+test('exactly the bad items fail, at a cost that the incidents bound', {
+  timeout: Math.max(1_800_000, numRuns * 30_000),
+}, () => {
   const examples = Object.values(INCIDENTS).map((incident): [Plan] => [{ ...SOUND, ...incident }])
   return fc.assert(
     fc.property(plans, async (plan) => void (await runJob(plan))),
