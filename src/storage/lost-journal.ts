@@ -5,8 +5,9 @@ import { swallow } from '../base/debug.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { decodeConfig, isVoter, votersOf } from '../zab/membership.ts'
 import { hasQuorum } from '../zab/quorum.ts'
+import { answered } from './answered.ts'
 import type { LogBeside } from './database.ts'
-import { answered, type JournalFiles } from './journal-files.ts'
+import type { JournalFiles } from './journal-files.ts'
 import type { Recovered } from './txn-log.ts'
 
 /**

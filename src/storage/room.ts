@@ -3,8 +3,8 @@
 import { swallow } from '../base/debug.ts'
 import { isChromium } from '../base/engine.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
-import { lockRequests } from './lock-requests.ts'
-import { waitForLock } from './locks.ts'
+import { answered } from './answered.ts'
+import { stealLock, waitForLock } from './locks.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
 /**
@@ -14,13 +14,16 @@ const PROBE_FOLDER = 'tabkeeper-space'
 const PROVEN_FACTOR = 500
 const PROVEN_MS_MIN = 10_000
 const PROVEN_MS_MAX = 300_000
-/** A measurement gives up after this many milliseconds, because a frozen tab may hold its lock. */
+/**
+ * The longest wait for one allocation, and for its lock, in milliseconds. A frozen tab may hold
+ * that lock. A whole measurement has no limit, because it would expire on a slow device.
+ */
 const ANSWER_MS = 3000
 /** The first allocation exceeds what is wanted by the site's usage, within these bounds in bytes. */
 const AHEAD_MIN = 16_000_000
 const AHEAD_MAX = 64_000_000
-/** After a refusal, the next allocation has this fraction of the size. */
-const STEP = 0.8
+/** Where space is limited, a measurement finds at least this fraction of it. */
+const PRECISION = 0.8
 /** Less than this many bytes counts as no room. */
 const SMALLEST = 250_000
 
@@ -35,7 +38,7 @@ export const estimate = async (): Promise<StorageEstimate> =>
 
 /**
  * Resolves with the bytes that this site stores, or with 0 if the browser reports nothing. It waits
- * for a running measurement, whose allocation the browser would count too.
+ * for a running measurement's allocation, which the browser would count too.
  */
 export function siteUsage(): Promise<number> {
   const read = async (): Promise<number> => (await estimate()).usage ?? 0
@@ -47,39 +50,32 @@ const clamp = (value: number, min: number, max: number): number => Math.min(max,
 
 /** A lower bound of the quota in bytes, and until when it holds. */
 let proven = { quota: 0, until: 0 }
-/** True after a measurement has given up. The next one then takes the lock from its holder. */
-let wasBlocked = false
+/** An upper bound of the quota in bytes, from the allocations that were refused. */
+let ceiling = Number.POSITIVE_INFINITY
 
 /**
  * Resolves with a lower bound of the free bytes. It is `wanted` or more if so many are free, and 0
- * may stand for anything below `least`. In other engines, and where files cannot be written, the
- * reported quota decides. This never rejects.
+ * may stand for anything below `least`. In other engines the reported quota decides. If allocating
+ * fails twice, the result is a guess from that quota and earlier refusals. This never rejects.
  */
 export function freeSpace(wanted: number, least: number = SMALLEST): Promise<number> {
-  let reported = Number.POSITIVE_INFINITY
+  let guess = Number.POSITIVE_INFINITY
   const measure = async (): Promise<number> => {
-    const { usage = 0, quota = reported } = await estimate()
-    reported = Math.max(0, quota - usage)
+    const { usage = 0, quota = Number.POSITIVE_INFINITY } = await answered(estimate(), ANSWER_MS)
+    const reported = Math.max(0, quota - usage)
+    guess = clamp(PRECISION * (ceiling - usage), 0, reported)
     const known = performance.now() < proven.until ? Math.min(reported, proven.quota - usage) : 0
     if (known >= wanted) return known
     if (!isChromium()) return reported
-    // The lock keeps one tab's allocation out of another tab's measurement.
-    const { signal } = lockRequests
-    signal.throwIfAborted()
-    return navigator.locks.request(PROBE_FOLDER, wasBlocked ? { steal: true } : { signal }, () => {
-      wasBlocked = false
-      return allocate(wanted, least)
-    })
+    proven = { quota: 0, until: 0 }
+    // The first file is larger than wanted, so that the next measurements need none.
+    const ahead = clamp(usage, AHEAD_MIN, AHEAD_MAX)
+    return (await probe(wanted + ahead)) || (await probe(wanted)) || bisect(least, wanted)
   }
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => {
-      wasBlocked = true
-      resolve(reported)
-    }, ANSWER_MS)
-    measure()
-      .then(resolve, () => resolve(reported))
-      .finally(() => clearTimeout(timer))
-  })
+  // The first attempt also fails if this tab is stopped meanwhile, or another one steals the lock.
+  return measure()
+    .catch(measure)
+    .catch((error: unknown) => swallow(guess)(error))
 }
 
 export const hasRoom = async (bytes: number): Promise<boolean> => (await freeSpace(bytes, bytes)) >= bytes
@@ -87,7 +83,7 @@ export const hasRoom = async (bytes: number): Promise<boolean> => (await freeSpa
 /**
  * Calls the idempotent `write`, and repeats it once if it finds no space. A measurement may have
  * taken the space, in another tab or before the browser was killed. So the second call waits for a
- * running measurement, for `ANSWER_MS` at most, and deletes the allocation.
+ * running allocation, for `ANSWER_MS` at most, and deletes it.
  */
 export async function despiteMeasurement<T>(write: () => Promise<T>): Promise<T> {
   try {
@@ -106,36 +102,78 @@ async function removeProbe(): Promise<void> {
   await root.removeEntry(PROBE_FOLDER, { recursive: true }).catch(swallow())
 }
 
+/** Resolves with the largest size that is found to fit, or with 0. `refused` bytes do not fit. */
+async function bisect(least: number, refused: number): Promise<number> {
+  let free = 0
+  let low = least * PRECISION
+  let high = refused
+  while (low < high * PRECISION) {
+    const bytes = Math.sqrt(low * high)
+    const allocated = await probe(bytes)
+    if (allocated > 0) low = bytes
+    else high = bytes
+    free = Math.max(free, allocated)
+  }
+  return free
+}
+
 /**
- * Allocates ever smaller files, and returns the first size that fits. That writes nothing to disk,
- * and unlike IndexedDB it frees the space instantly. The first file is larger than wanted, so that
- * the next measurements need none.
+ * Resolves with the bytes that could be allocated, or with 0. A lock keeps one tab's allocation out
+ * of another's. It is held for only one allocation, so that healthy tabs rarely wait long enough to
+ * steal it. Rejects if it is stolen, because the result may then be false.
  */
-async function allocate(wanted: number, least: number): Promise<number> {
+async function probe(size: number): Promise<number> {
+  const { locks } = navigator
+  const lock = await waitForLock(locks, PROBE_FOLDER, AbortSignal.timeout(ANSWER_MS)).catch(() =>
+    stealLock(locks, PROBE_FOLDER),
+  )
+  const allocation = new Promise<Allocation>((resolve, reject) => {
+    void lock.stolen?.then(() => reject(new Error('another measurement has stolen the lock')))
+    allocate(size).then(resolve, reject).finally(lock.release)
+  })
+  // A late result is remembered too, so that a very slow allocation need not be repeated.
+  return answered(allocation.then(remember), ANSWER_MS)
+}
+
+interface Allocation {
+  /** The site's usage before the allocation, in bytes. */
+  readonly usage: number
+  readonly bytes: number
+  /** How long the allocation took, in milliseconds. Null if the browser has refused it. */
+  readonly ms: number | null
+}
+
+/** Updates the bounds of the quota. Returns the allocated bytes, or 0 after a refusal. */
+function remember({ usage, bytes, ms }: Allocation): number {
+  const quota = usage + bytes
+  if (ms === null) {
+    ceiling = Math.min(ceiling, quota)
+    return 0
+  }
+  proven = { quota, until: performance.now() + clamp(PROVEN_FACTOR * ms, PROVEN_MS_MIN, PROVEN_MS_MAX) }
+  if (quota >= ceiling) ceiling = Number.POSITIVE_INFINITY
+  return bytes
+}
+
+/**
+ * Allocates a file of this size, or of the reported free space if that is less. That writes nothing
+ * to disk, and unlike IndexedDB it frees the space instantly.
+ */
+async function allocate(size: number): Promise<Allocation> {
   await removeProbe()
   const { usage = 0, quota = Number.POSITIVE_INFINITY } = await estimate()
-  const root = await navigator.storage.getDirectory()
-  proven = { quota: 0, until: 0 }
+  const bytes = clamp(quota - usage, 0, size)
   try {
-    for (
-      let bytes = Math.min(quota - usage, wanted + clamp(usage, AHEAD_MIN, AHEAD_MAX));
-      bytes >= least;
-      bytes = bytes > wanted ? wanted : bytes * STEP
-    ) {
-      try {
-        const folder = await root.getDirectoryHandle(PROBE_FOLDER, { create: true })
-        const file = await folder.getFileHandle('probe', { create: true })
-        const stream = await keepReachable(file, () => file.createWritable())
-        const began = performance.now()
-        await stream.truncate(Math.ceil(bytes)).finally(() => stream.abort().catch(swallow()))
-        const lasts = clamp(PROVEN_FACTOR * (performance.now() - began), PROVEN_MS_MIN, PROVEN_MS_MAX)
-        proven = { quota: usage + bytes, until: began + lasts }
-        return bytes
-      } catch (error) {
-        if (!isOutOfSpace(error)) throw error
-      }
-    }
-    return 0
+    const root = await navigator.storage.getDirectory()
+    const folder = await root.getDirectoryHandle(PROBE_FOLDER, { create: true })
+    const file = await folder.getFileHandle('probe', { create: true })
+    const stream = await keepReachable(file, () => file.createWritable())
+    const began = performance.now()
+    await stream.truncate(Math.ceil(bytes)).finally(() => stream.abort().catch(swallow()))
+    return { usage, bytes, ms: performance.now() - began }
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error
+    return { usage, bytes, ms: null }
   } finally {
     await removeProbe()
   }

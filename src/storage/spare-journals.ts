@@ -9,7 +9,8 @@ import { swallow } from '../base/debug.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
 import { randomReplica } from '../base/random-replica.ts'
-import { answered, journalsOf, NAMED_AFTER_MS, nameOf, root, USED_BYTES } from './journal-files.ts'
+import { answered } from './answered.ts'
+import { journalsOf, NAMED_AFTER_MS, nameOf, root, USED_BYTES } from './journal-files.ts'
 
 /** Two more tabs complete the default number of voters. */
 const SPARES = 2

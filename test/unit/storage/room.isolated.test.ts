@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { MemoryLocks } from './locks.ts'
 
 vi.mock('../../../src/base/engine.ts', () => ({ isChromium: () => true }))
 afterEach(() => vi.unstubAllGlobals())
@@ -18,7 +19,7 @@ async function allocationsIfOneTakes(ms: number): Promise<number[]> {
   vi.stubGlobal('performance', { now: () => now })
   vi.stubGlobal('navigator', {
     storage: { estimate: async () => ({ usage: 0, quota: 10e9 }), getDirectory: async () => root },
-    locks: { request: (_name: string, _options: unknown, run: () => unknown) => run() },
+    locks: new MemoryLocks(),
   })
   for (; now < 60_000; now += 1000) expect(await hasRoom(40e6)).toBe(true)
   return sizes
@@ -47,7 +48,7 @@ test('the space that a change of the secret needs excludes the allocation of a r
   const { demandSpace, spaceFor } = await import('../../../src/keeper/secret/free-space.ts')
   vi.stubGlobal('navigator', {
     storage: { estimate: async () => ({ usage, quota: 1_000_000 }), getDirectory: () => Promise.reject() },
-    locks: { request: (_name: string, _options: unknown, run: () => unknown) => lock.then(run) },
+    locks: { request: (_name: string, _options: unknown, run: (held: object) => unknown) => lock.then(() => run({})) },
   })
 
   const needs = await duringMeasurement(() => spaceFor({ znodes: 0, dataBytes: 2_000_000 }))

@@ -1,0 +1,157 @@
+// Chromium reports 10 GB of free space on any disk. A measurement that is slow or disturbed must
+// not return that figure, or the replica would admit writes until its log cannot be opened again.
+import { setImmediate as nextTask } from 'node:timers/promises'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { wait } from '../../../src/base/wait.ts'
+
+vi.mock('../../../src/base/engine.ts', () => ({ isChromium: () => true }))
+
+const { locks } = navigator
+const WANTED = 130e6
+const FREE = 6e6
+
+/** A site's storage, as Chromium shows it. */
+class Disk {
+  usage = 34e6
+  quota = this.usage + FREE
+  /** How long each allocation takes, in milliseconds. */
+  delay = 0
+  /** What the next allocations do first. */
+  faults: (() => Promise<unknown>)[] = []
+  allocations = 0
+
+  readonly estimate = async () => ({ usage: this.usage, quota: this.usage + 10e9 })
+
+  readonly getDirectory = async () => {
+    const file = { createWritable: async () => ({ truncate: this.#allocate, abort: async () => {} }) }
+    return { removeEntry: async () => {}, getDirectoryHandle: async () => ({ getFileHandle: async () => file }) }
+  }
+
+  readonly #allocate = async (bytes: number): Promise<void> => {
+    this.allocations++
+    await this.faults.shift()?.()
+    await wait(this.delay)
+    if (this.usage + bytes > this.quota) throw new DOMException('', 'QuotaExceededError')
+  }
+}
+
+const silence = (): Promise<never> => new Promise(() => {})
+const nothing = async (): Promise<void> => {}
+const removal = (): Promise<never> => Promise.reject(new DOMException('', 'NotFoundError'))
+
+let disk: Disk
+beforeEach(() => {
+  disk = new Disk()
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => {
+    const controller = new AbortController()
+    setTimeout(() => controller.abort(), ms)
+    return controller.signal
+  })
+  vi.stubGlobal('navigator', { storage: disk, locks })
+})
+afterEach(() => {
+  vi.useRealTimers()
+  vi.restoreAllMocks()
+  vi.unstubAllGlobals()
+})
+
+/** Returns the `freeSpace` of a new tab. */
+async function newTab(): Promise<(wanted: number) => Promise<number>> {
+  vi.resetModules()
+  return (await import('../../../src/storage/room.ts')).freeSpace
+}
+
+/** Advances the time until `work` has settled. Node grants its Web Locks in real time. */
+async function finished<T>(work: Promise<T>): Promise<T> {
+  const pending = Symbol()
+  while ((await Promise.race([work, nextTask(pending)])) === pending) await vi.advanceTimersByTimeAsync(10)
+  return work
+}
+
+function expectCloseBelow(measured: number, free: number): void {
+  expect(measured).toBeLessThanOrEqual(free)
+  expect(measured).toBeGreaterThanOrEqual(0.8 * free)
+}
+
+test.each([0.32e6, 1e6, 6e6, 33e6, 129e6])('%d free bytes are found with seven allocations', async (free) => {
+  disk.quota = disk.usage + free
+  expectCloseBelow(await finished((await newTab())(WANTED)), free)
+  expect(disk.allocations).toBeLessThanOrEqual(7)
+})
+
+test('a disk without space has no free bytes', async () => {
+  disk.quota = disk.usage + 100_000
+  expect(await finished((await newTab())(WANTED))).toBe(0)
+})
+
+test('three tabs of a slow device measure together', async () => {
+  disk.delay = 700
+  const tabs = [await newTab(), await newTab(), await newTab()]
+  for (const free of await finished(Promise.all(tabs.map((freeSpace) => freeSpace(WANTED)))))
+    expectCloseBelow(free, FREE)
+})
+
+test('a frozen tab that holds the lock does not prevent a measurement', async () => {
+  const freeSpace = await newTab()
+  const frozen = locks.request('tabkeeper-space', silence).catch(() => 'stolen')
+  expectCloseBelow(await finished(freeSpace(WANTED)), FREE)
+  expect(await frozen).toBe('stolen')
+})
+
+test.each([
+  ['its tab is stopped meanwhile', silence],
+  ['another tab deletes its file', removal],
+])('a measurement is repeated if %s', async (_, fault) => {
+  disk.faults = [fault]
+  expectCloseBelow(await finished((await newTab())(WANTED)), FREE)
+})
+
+test('a refusal does not count if another tab has stolen the lock and allocated', async () => {
+  disk.quota = disk.usage + 200e6
+  const thief = (): Promise<void> =>
+    new Promise((allocated) => {
+      void locks.request('tabkeeper-space', { steal: true }, async () => {
+        disk.quota -= 150e6
+        await wait(100)
+        allocated()
+        await wait(100)
+        disk.quota += 150e6
+      })
+    })
+  // The first allocation is too large in any case.
+  disk.faults = [nothing, thief]
+  expect(await finished((await newTab())(180e6))).toBe(180e6)
+})
+
+test('an allocation that outlasts its deadline keeps the lock, so that the next one finds its space', async () => {
+  disk.quota = disk.usage + 200e6
+  const slowly = async (): Promise<void> => {
+    disk.quota -= 164e6
+    await wait(4000)
+    disk.quota += 164e6
+  }
+  disk.faults = [slowly]
+  expect(await finished((await newTab())(WANTED))).toBeGreaterThanOrEqual(WANTED)
+})
+
+test.each([
+  ['first', [silence, removal]],
+  ['second', [nothing, removal, nothing, removal]],
+])('if measuring fails twice at its %s allocation, the quota that was found earlier applies', async (_, faults) => {
+  const freeSpace = await newTab()
+  await finished(freeSpace(WANTED))
+  disk.usage += 2e6
+  disk.faults = faults
+  expectCloseBelow(await finished(freeSpace(WANTED)), FREE - 2e6)
+})
+
+test('if measuring fails repeatedly on an ample disk, nothing is refused, although it was full before', async () => {
+  const freeSpace = await newTab()
+  await finished(freeSpace(WANTED))
+  disk.quota = 5e9
+  expect(await finished(freeSpace(WANTED))).toBeGreaterThanOrEqual(WANTED)
+  await vi.advanceTimersByTimeAsync(600_000)
+  disk.faults = [silence, silence]
+  expect(await finished(freeSpace(WANTED))).toBeGreaterThanOrEqual(WANTED)
+})
