@@ -5,6 +5,7 @@ import { childrenOf, inspect, open } from './in-page.ts'
 import { ageFiles, EMPTY_BYTES, journaled, journals, ownJournal, TWENTY, writeTwenty } from './journals.ts'
 import { RECORDED_SECRET, restore } from './recordings.ts'
 import { test } from './servers.ts'
+import { usageOf } from './site-usage.ts'
 
 test('the whole browser ends while acknowledged writes are in journals only: one tab reopened has them all', async ({
   profile,
@@ -83,6 +84,31 @@ test('one tab raises the format of a log of 0.4, and uses its journal', async ({
   await open(after, 'journal')
   expect(await childrenOf(after, '/')).toContain('before')
   expect(await childrenOf(after, '/kept')).toEqual(TWENTY)
+})
+
+test('a journal leaves the last space of a disk alone, and is used after a reload with room', async ({ profile }) => {
+  const [first] = (await profile.tabs(1)) as [Page]
+  await open(first, 'full')
+  await expect.poll(() => ownJournal(first)).toBe(1)
+  await profile.restart()
+  const [page] = (await profile.tabs(1)) as [Page]
+  const origin = new URL(page.url()).origin
+  const session = await page.context().newCDPSession(page)
+  const before = await usageOf(page)
+  await session.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: before + 6e6 })
+  await ageFiles(page)
+  await open(page, 'full')
+  await page.evaluate(() => window.keeper.create('/kept').then(() => undefined))
+  await writeTwenty(page)
+  expect(await ownJournal(page)).toBe(1)
+  expect((await usageOf(page)) - before).toBeLessThan(2 ** 20)
+
+  await session.send('Storage.overrideQuotaForOrigin', { origin })
+  await page.reload()
+  await ageFiles(page)
+  await open(page, 'full')
+  await expect.poll(() => ownJournal(page)).toBeGreaterThanOrEqual(EMPTY_BYTES)
+  expect(await childrenOf(page, '/kept')).toEqual(TWENTY)
 })
 
 test('a new tab takes a spare journal only if that is old enough, and `forget` deletes the rest', async ({ tabs }) => {

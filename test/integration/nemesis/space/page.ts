@@ -1,5 +1,5 @@
 // The application of the workload `space`.
-import type { Keeper } from '../../../../src/index.ts'
+import type { Keeper, KeeperError } from '../../../../src/index.ts'
 
 let keeper: Keeper
 const notices: string[] = []
@@ -20,6 +20,14 @@ export const told = (): readonly string[] => notices
 export async function describe(): Promise<string> {
   const { voters, tree, storage } = await keeper.inspect()
   return JSON.stringify([voters, tree, storage, await indexedDB.databases(), await navigator.storage.estimate()])
+}
+
+/** A journal that has never been used has one byte. */
+export async function usesJournal(): Promise<boolean> {
+  const { ensembleId, replica } = await keeper.inspect()
+  const root = await navigator.storage.getDirectory()
+  const journal = await root.getFileHandle(`tabkeeper-${ensembleId}-${replica}`).catch(() => null)
+  return journal !== null && (await journal.getFile()).size > 1
 }
 
 export async function work(): Promise<void> {
@@ -47,12 +55,13 @@ export async function run(items: number): Promise<number> {
   return seen
 }
 
-/** Adds tasks with files until one is refused, and returns the error's code. */
+/** Adds tasks with files until one is refused, and returns the error's code and message. */
 export async function addFiles(): Promise<string> {
   try {
     for (;;) await keeper.queue('files').add('keep', new Blob([new Uint8Array(1e6)]))
   } catch (error) {
-    return (error as { code: string }).code
+    const { code, message } = error as KeeperError
+    return `${code}: ${message}`
   }
 }
 

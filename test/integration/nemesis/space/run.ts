@@ -47,6 +47,8 @@ const SCENES: Readonly<Record<string, Scene | DrainScene>> = {
 }
 /** What may remain after the deletion, in bytes. */
 const REMAINDER = 8e6
+/** What Chromium charges for a journal that is in use. On a fast machine none is old enough. */
+const JOURNAL_BYTES = 2 ** 20
 /** With fewer free bytes no worker can register, so the page only deletes. */
 const WORKER_BYTES = 2e6
 
@@ -113,7 +115,7 @@ async function play(browser: Puppets, scene: Scene, server: Server): Promise<str
   }
   const before = await start(scene.tabs[0])
   const acknowledged = await call(before[0], 'run', scene.items)
-  assert.equal(await call(before[0], 'addFiles'), 'QuotaExceeded')
+  assert.match(await call(before[0], 'addFiles'), /^QuotaExceeded: /)
   await demandHealthy(before)
   const full = await usageOf(before[0])
   assert.ok(full > scene.quota / 2, `only ${show(full)} are stored`)
@@ -129,7 +131,9 @@ async function play(browser: Puppets, scene: Scene, server: Server): Promise<str
   for (; ; await sleep(500)) {
     const here = await usageOf(page)
     const there = (await server?.bytes()) ?? 0
-    if (here < REMAINDER && there < REMAINDER / 4 && (await call(page, 'write'))) {
+    const journals = await Promise.all(after.map((tab) => call(tab, 'usesJournal')))
+    const allowed = REMAINDER + JOURNAL_BYTES * journals.filter(Boolean).length
+    if (here < allowed && there < REMAINDER / 4 && (await call(page, 'write'))) {
       await demandHealthy(after)
       return `${acknowledged} results and ${show(full)}; ${show(here)} ${seconds()} s after the deletion`
     }
