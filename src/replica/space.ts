@@ -32,7 +32,7 @@ const QUEUES = '/tk/q'
 const OPENING_BYTES = 1_500_000
 /** With this many free bytes for each log, nothing is refused. It exceeds what can be in flight. */
 const AMPLE_BYTES = 32_000_000
-/** The space is not measured before so many bytes are written, so taking a lock costs nothing. */
+/** A replica measures only after so many bytes are written, so that taking a lock does not wait. */
 const UNMEASURED_BYTES = 64_000
 /** A measurement is repeated after this many milliseconds, and outdated after the second number. */
 const MEASURE_MS = 500

@@ -14,12 +14,11 @@ const PROBE_FOLDER = 'tabkeeper-space'
 const PROVEN_FACTOR = 500
 const PROVEN_MS_MIN = 10_000
 const PROVEN_MS_MAX = 300_000
-/**
- * The longest wait for one allocation, and for its lock, in milliseconds. A frozen tab may hold
- * that lock. A whole measurement has no limit, because it would expire on a slow device.
- */
+/** How many milliseconds to wait for the usage, or for the lock, which a frozen tab may hold. */
 const ANSWER_MS = 3000
-/** The first allocation exceeds what is wanted by the site's usage, within these bounds in bytes. */
+/** The limit for one allocation in milliseconds. It is long, so that a slow device can measure. */
+const ALLOCATION_MS = 30_000
+/** The first allocation exceeds what is wanted by the usage, within these bounds in bytes. */
 const AHEAD_MIN = 16_000_000
 const AHEAD_MAX = 64_000_000
 /** Where space is limited, a measurement finds at least this fraction of it. */
@@ -48,34 +47,43 @@ export function siteUsage(): Promise<number> {
 
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
 
-/** A lower bound of the quota in bytes, and until when it holds. */
+/** A lower bound of the quota in bytes, and until when it spares another allocation. */
 let proven = { quota: 0, until: 0 }
 /** An upper bound of the quota in bytes, from the allocations that were refused. */
 let ceiling = Number.POSITIVE_INFINITY
+/** The site's usage before the last allocation, in bytes. */
+let lastUsage = 0
+
+const provenFree = (usage: number): number => Math.max(0, proven.quota - usage)
 
 /**
  * Resolves with a lower bound of the free bytes. It is `wanted` or more if so many are free, and 0
- * may stand for anything below `least`. In other engines the reported quota decides. If allocating
- * fails twice, the result is a guess from that quota and earlier refusals. This never rejects.
+ * may stand for anything below `least`. In other engines the reported quota decides. If measuring
+ * fails twice, it decides too, unless an allocation was refused: then only what has been proven
+ * counts as free. This never rejects.
  */
 export function freeSpace(wanted: number, least: number = SMALLEST): Promise<number> {
-  let guess = Number.POSITIVE_INFINITY
+  let usage = lastUsage
+  let reported = Number.POSITIVE_INFINITY
   const measure = async (): Promise<number> => {
-    const { usage = 0, quota = Number.POSITIVE_INFINITY } = await answered(estimate(), ANSWER_MS)
-    const reported = Math.max(0, quota - usage)
-    guess = clamp(PRECISION * (ceiling - usage), 0, reported)
-    const known = performance.now() < proven.until ? Math.min(reported, proven.quota - usage) : 0
+    const figures = await answered(estimate(), ANSWER_MS)
+    usage = figures.usage ?? 0
+    reported = Math.max(0, (figures.quota ?? Number.POSITIVE_INFINITY) - usage)
+    const known = performance.now() < proven.until ? Math.min(reported, provenFree(usage)) : 0
     if (known >= wanted) return known
     if (!isChromium()) return reported
-    proven = { quota: 0, until: 0 }
     // The first file is larger than wanted, so that the next measurements need none.
-    const ahead = clamp(usage, AHEAD_MIN, AHEAD_MAX)
-    return (await probe(wanted + ahead)) || (await probe(wanted)) || bisect(least, wanted)
+    for (const size of [wanted + clamp(usage, AHEAD_MIN, AHEAD_MAX), wanted]) {
+      const { fits, bytes } = await probe(size)
+      if (fits) return bytes
+    }
+    return bisect(least, wanted)
   }
   // The first attempt also fails if this tab is stopped meanwhile, or another one steals the lock.
   return measure()
     .catch(measure)
-    .catch((error: unknown) => swallow(guess)(error))
+    .catch(swallow(null))
+    .then((free) => free ?? (Number.isFinite(ceiling) ? provenFree(usage) : reported))
 }
 
 export const hasRoom = async (bytes: number): Promise<boolean> => (await freeSpace(bytes, bytes)) >= bytes
@@ -102,57 +110,64 @@ async function removeProbe(): Promise<void> {
   await root.removeEntry(PROBE_FOLDER, { recursive: true }).catch(swallow())
 }
 
-/** Resolves with the largest size that is found to fit, or with 0. `refused` bytes do not fit. */
+/** Resolves with the free bytes, or with 0 below `least`. `refused` bytes do not fit. */
 async function bisect(least: number, refused: number): Promise<number> {
+  let quota = 0
   let free = 0
   let low = least * PRECISION
   let high = refused
   while (low < high * PRECISION) {
-    const bytes = Math.sqrt(low * high)
-    const allocated = await probe(bytes)
-    if (allocated > 0) low = bytes
-    else high = bytes
-    free = Math.max(free, allocated)
+    const size = Math.sqrt(low * high)
+    const { fits, usage, bytes } = await probe(size)
+    if (fits) {
+      low = size
+      quota = usage + bytes
+    } else high = size
+    // The site may have stored more since the last allocation that fitted.
+    free = Math.max(0, quota - usage)
   }
   return free
 }
 
 /**
- * Resolves with the bytes that could be allocated, or with 0. A lock keeps one tab's allocation out
- * of another's. It is held for only one allocation, so that healthy tabs rarely wait long enough to
- * steal it. Rejects if it is stolen, because the result may then be false.
+ * Calls `allocate` under a lock, which keeps one tab's allocation out of another's. The lock is
+ * held for only one allocation, so that healthy tabs rarely wait long enough to steal it. Rejects
+ * if it is stolen, because the result may then be false.
  */
-async function probe(size: number): Promise<number> {
+async function probe(size: number): Promise<Allocation> {
   const { locks } = navigator
   const lock = await waitForLock(locks, PROBE_FOLDER, AbortSignal.timeout(ANSWER_MS)).catch(() =>
     stealLock(locks, PROBE_FOLDER),
   )
-  const allocation = new Promise<Allocation>((resolve, reject) => {
+  const unlessStolen = new Promise<Allocation>((resolve, reject) => {
     void lock.stolen?.then(() => reject(new Error('another measurement has stolen the lock')))
     allocate(size).then(resolve, reject).finally(lock.release)
   })
-  // A late result is remembered too, so that a very slow allocation need not be repeated.
-  return answered(allocation.then(remember), ANSWER_MS)
+  const allocation = await answered(unlessStolen, ALLOCATION_MS)
+  updateBounds(allocation)
+  return allocation
 }
 
 interface Allocation {
   /** The site's usage before the allocation, in bytes. */
   readonly usage: number
   readonly bytes: number
-  /** How long the allocation took, in milliseconds. Null if the browser has refused it. */
-  readonly ms: number | null
+  readonly fits: boolean
+  /** How long an allocation that fits has taken, in milliseconds. */
+  readonly ms: number
 }
 
-/** Updates the bounds of the quota. Returns the allocated bytes, or 0 after a refusal. */
-function remember({ usage, bytes, ms }: Allocation): number {
+/** The quota can change, so each result replaces a bound that contradicts it. */
+function updateBounds({ usage, bytes, fits, ms }: Allocation): void {
   const quota = usage + bytes
-  if (ms === null) {
+  lastUsage = usage
+  if (fits) {
+    proven = { quota, until: performance.now() + clamp(PROVEN_FACTOR * ms, PROVEN_MS_MIN, PROVEN_MS_MAX) }
+    if (quota >= ceiling) ceiling = Number.POSITIVE_INFINITY
+  } else {
     ceiling = Math.min(ceiling, quota)
-    return 0
+    if (quota <= proven.quota) proven = { quota: 0, until: 0 }
   }
-  proven = { quota, until: performance.now() + clamp(PROVEN_FACTOR * ms, PROVEN_MS_MIN, PROVEN_MS_MAX) }
-  if (quota >= ceiling) ceiling = Number.POSITIVE_INFINITY
-  return bytes
 }
 
 /**
@@ -170,10 +185,10 @@ async function allocate(size: number): Promise<Allocation> {
     const stream = await keepReachable(file, () => file.createWritable())
     const began = performance.now()
     await stream.truncate(Math.ceil(bytes)).finally(() => stream.abort().catch(swallow()))
-    return { usage, bytes, ms: performance.now() - began }
+    return { usage, bytes, fits: true, ms: performance.now() - began }
   } catch (error) {
     if (!isOutOfSpace(error)) throw error
-    return { usage, bytes, ms: null }
+    return { usage, bytes, fits: false, ms: 0 }
   } finally {
     await removeProbe()
   }

@@ -19,8 +19,10 @@ class Disk {
   /** What the next allocations do first. */
   faults: (() => Promise<unknown>)[] = []
   allocations = 0
+  /** The bytes of the allocations that are running. */
+  #held = 0
 
-  readonly estimate = async () => ({ usage: this.usage, quota: this.usage + 10e9 })
+  readonly estimate = async () => ({ usage: this.usage + this.#held, quota: this.usage + 10e9 })
 
   readonly getDirectory = async () => {
     const file = { createWritable: async () => ({ truncate: this.#allocate, abort: async () => {} }) }
@@ -30,8 +32,11 @@ class Disk {
   readonly #allocate = async (bytes: number): Promise<void> => {
     this.allocations++
     await this.faults.shift()?.()
+    const fits = this.usage + this.#held + bytes <= this.quota
+    if (fits) this.#held += bytes
     await wait(this.delay)
-    if (this.usage + bytes > this.quota) throw new DOMException('', 'QuotaExceededError')
+    if (!fits) throw new DOMException('', 'QuotaExceededError')
+    this.#held -= bytes
   }
 }
 
@@ -92,6 +97,28 @@ test('three tabs of a slow device measure together', async () => {
     expectCloseBelow(free, FREE)
 })
 
+test('a new tab finds the free space although each allocation takes seven seconds', async () => {
+  disk.delay = 7000
+  expectCloseBelow(await finished((await newTab())(WANTED)), FREE)
+})
+
+test('data that is stored during a measurement is subtracted', async () => {
+  const store = async (): Promise<void> => {
+    disk.usage += 4e6
+  }
+  // The third allocation is the only one that fits.
+  disk.faults = [nothing, nothing, nothing, store]
+  expect(await finished((await newTab())(WANTED))).toBeLessThanOrEqual(FREE - 4e6)
+})
+
+test('a quota that has shrunk is no longer taken as proven', async () => {
+  const freeSpace = await newTab()
+  await finished(freeSpace(WANTED))
+  disk.quota = disk.usage + 100_000
+  expect(await finished(freeSpace(WANTED))).toBe(0)
+  expect(await finished(freeSpace(200_000))).toBe(0)
+})
+
 test('a frozen tab that holds the lock does not prevent a measurement', async () => {
   const freeSpace = await newTab()
   const frozen = locks.request('tabkeeper-space', silence).catch(() => 'stolen')
@@ -124,26 +151,27 @@ test('a refusal does not count if another tab has stolen the lock and allocated'
   expect(await finished((await newTab())(180e6))).toBe(180e6)
 })
 
-test('an allocation that outlasts its deadline keeps the lock, so that the next one finds its space', async () => {
-  disk.quota = disk.usage + 200e6
-  const slowly = async (): Promise<void> => {
-    disk.quota -= 164e6
-    await wait(4000)
-    disk.quota += 164e6
-  }
-  disk.faults = [slowly]
-  expect(await finished((await newTab())(WANTED))).toBeGreaterThanOrEqual(WANTED)
-})
-
 test.each([
   ['first', [silence, removal]],
   ['second', [nothing, removal, nothing, removal]],
 ])('if measuring fails twice at its %s allocation, the quota that was found earlier applies', async (_, faults) => {
   const freeSpace = await newTab()
-  await finished(freeSpace(WANTED))
+  const before = await finished(freeSpace(WANTED))
   disk.usage += 2e6
   disk.faults = faults
-  expectCloseBelow(await finished(freeSpace(WANTED)), FREE - 2e6)
+  expect(await finished(freeSpace(WANTED))).toBeCloseTo(before - 2e6)
+})
+
+test('if measuring fails twice in a new tab that has seen a refusal, nothing counts as free', async () => {
+  disk.faults = [nothing, removal, nothing, removal]
+  expect(await finished((await newTab())(36e6))).toBe(0)
+})
+
+test('if the browser stops reporting the usage, the space that was found earlier applies', async () => {
+  const freeSpace = await newTab()
+  await finished(freeSpace(WANTED))
+  vi.spyOn(disk, 'estimate').mockImplementation(silence)
+  expectCloseBelow(await finished(freeSpace(WANTED)), FREE)
 })
 
 test('if measuring fails repeatedly on an ample disk, nothing is refused, although it was full before', async () => {

@@ -23,7 +23,7 @@ export async function describe(): Promise<string> {
 }
 
 /** A journal that has never been used has one byte. */
-export async function usesJournal(): Promise<boolean> {
+export async function hasUsedJournal(): Promise<boolean> {
   const { ensembleId, replica } = await keeper.inspect()
   const root = await navigator.storage.getDirectory()
   const journal = await root.getFileHandle(`tabkeeper-${ensembleId}-${replica}`).catch(() => null)

@@ -131,7 +131,7 @@ async function play(browser: Puppets, scene: Scene, server: Server): Promise<str
   for (; ; await sleep(500)) {
     const here = await usageOf(page)
     const there = (await server?.bytes()) ?? 0
-    const journals = await Promise.all(after.map((tab) => call(tab, 'usesJournal')))
+    const journals = await Promise.all(after.map((tab) => call(tab, 'hasUsedJournal')))
     const allowed = REMAINDER + JOURNAL_BYTES * journals.filter(Boolean).length
     if (here < allowed && there < REMAINDER / 4 && (await call(page, 'write'))) {
       await demandHealthy(after)
