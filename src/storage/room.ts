@@ -4,7 +4,7 @@ import { swallow } from '../base/debug.ts'
 import { isChromium } from '../base/engine.ts'
 import { keepReachable } from '../base/keep-reachable.ts'
 import { answered } from './answered.ts'
-import { stealLock, waitForLock } from './locks.ts'
+import { type HeldLock, stealLock, waitForLock } from './locks.ts'
 
 const PROBE_FOLDER = 'tabkeeper-space'
 /**
@@ -18,6 +18,10 @@ const PROVEN_MS_MAX = 300_000
 const ANSWER_MS = 3000
 /** The limit for one allocation in milliseconds. It is long, so that a slow device can measure. */
 const ALLOCATION_MS = 30_000
+/** For so many milliseconds after stealing the lock, a tab waits `ALLOCATION_MS` for it. */
+const PATIENT_MS = 2 * ALLOCATION_MS
+/** An allocation fails when the lock has been stolen from it this often. */
+const THEFTS_MAX = 5
 /** The first allocation exceeds what is wanted by the usage, within these bounds in bytes. */
 const AHEAD_MIN = 16_000_000
 const AHEAD_MAX = 64_000_000
@@ -49,10 +53,12 @@ const clamp = (value: number, min: number, max: number): number => Math.min(max,
 
 /** A lower bound of the quota in bytes, and until when it spares another allocation. */
 let proven = { quota: 0, until: 0 }
-/** An upper bound of the quota in bytes, from the allocations that were refused. */
+/** An upper bound of the quota in bytes, from the last allocation that was refused. */
 let ceiling = Number.POSITIVE_INFINITY
-/** The site's usage before the last allocation, in bytes. */
+/** The site's usage at the last allocation, in bytes. */
 let lastUsage = 0
+/** When `PATIENT_MS` end, as a value of `performance.now()`. */
+let patientUntil = 0
 
 const provenFree = (usage: number): number => Math.max(0, proven.quota - usage)
 
@@ -79,7 +85,7 @@ export function freeSpace(wanted: number, least: number = SMALLEST): Promise<num
     }
     return bisect(least, wanted)
   }
-  // The first attempt also fails if this tab is stopped meanwhile, or another one steals the lock.
+  // The first attempt also fails if this tab is stopped meanwhile.
   return measure()
     .catch(measure)
     .catch(swallow(null))
@@ -130,26 +136,41 @@ async function bisect(least: number, refused: number): Promise<number> {
 }
 
 /**
- * Calls `allocate` under a lock, which keeps one tab's allocation out of another's. The lock is
- * held for only one allocation, so that healthy tabs rarely wait long enough to steal it. Rejects
- * if it is stolen, because the result may then be false.
+ * Calls `allocate` under a lock, which keeps one tab's allocation out of another's. If the lock is
+ * stolen, the result may be false, so the allocation is repeated.
  */
 async function probe(size: number): Promise<Allocation> {
+  for (let thefts = 0; thefts < THEFTS_MAX; thefts++) {
+    const lock = await takeProbeLock()
+    const unlessStolen = new Promise<Allocation | null>((resolve, reject) => {
+      void lock.stolen?.then(() => resolve(null))
+      allocate(size).then(resolve, reject).finally(lock.release)
+    })
+    const allocation = await answered(unlessStolen, ALLOCATION_MS)
+    if (allocation === null) continue
+    updateBounds(allocation)
+    return allocation
+  }
+  throw new Error('other measurements keep stealing the lock')
+}
+
+/**
+ * Waits for the lock, and steals it from a holder that seems frozen. A frozen tab does not take the
+ * lock again, so another long wait soon afterwards indicates slow tabs, which get more time.
+ */
+async function takeProbeLock(): Promise<HeldLock> {
   const { locks } = navigator
-  const lock = await waitForLock(locks, PROBE_FOLDER, AbortSignal.timeout(ANSWER_MS)).catch(() =>
-    stealLock(locks, PROBE_FOLDER),
-  )
-  const unlessStolen = new Promise<Allocation>((resolve, reject) => {
-    void lock.stolen?.then(() => reject(new Error('another measurement has stolen the lock')))
-    allocate(size).then(resolve, reject).finally(lock.release)
-  })
-  const allocation = await answered(unlessStolen, ALLOCATION_MS)
-  updateBounds(allocation)
-  return allocation
+  const patience = performance.now() < patientUntil ? ALLOCATION_MS : ANSWER_MS
+  try {
+    return await waitForLock(locks, PROBE_FOLDER, AbortSignal.timeout(patience))
+  } catch {
+    patientUntil = performance.now() + PATIENT_MS
+    return stealLock(locks, PROBE_FOLDER)
+  }
 }
 
 interface Allocation {
-  /** The site's usage before the allocation, in bytes. */
+  /** The site's usage without the allocation, in bytes. */
   readonly usage: number
   readonly bytes: number
   readonly fits: boolean
@@ -165,7 +186,7 @@ function updateBounds({ usage, bytes, fits, ms }: Allocation): void {
     proven = { quota, until: performance.now() + clamp(PROVEN_FACTOR * ms, PROVEN_MS_MIN, PROVEN_MS_MAX) }
     if (quota >= ceiling) ceiling = Number.POSITIVE_INFINITY
   } else {
-    ceiling = Math.min(ceiling, quota)
+    ceiling = quota
     if (quota <= proven.quota) proven = { quota: 0, until: 0 }
   }
 }
@@ -185,7 +206,10 @@ async function allocate(size: number): Promise<Allocation> {
     const stream = await keepReachable(file, () => file.createWritable())
     const began = performance.now()
     await stream.truncate(Math.ceil(bytes)).finally(() => stream.abort().catch(swallow()))
-    return { usage, bytes, fits: true, ms: performance.now() - began }
+    const ms = performance.now() - began
+    // Space that was freed meanwhile, such as another tab's allocation, may have made this one fit.
+    const { usage: after = usage } = await estimate()
+    return { usage: Math.min(usage, after), bytes, fits: true, ms }
   } catch (error) {
     if (!isOutOfSpace(error)) throw error
     return { usage, bytes, fits: false, ms: 0 }

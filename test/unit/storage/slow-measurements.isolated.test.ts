@@ -97,6 +97,25 @@ test('three tabs of a slow device measure together', async () => {
     expectCloseBelow(free, FREE)
 })
 
+test.each([
+  [6, 1000],
+  [2, 4000],
+  [3, 7000],
+])('%d tabs measure together although each allocation takes %d ms', async (count, delay) => {
+  disk.delay = delay
+  const tabs = []
+  while (tabs.length < count) tabs.push(await newTab())
+  for (const free of await finished(Promise.all(tabs.map((freeSpace) => freeSpace(WANTED)))))
+    expect(free).toBeLessThanOrEqual(FREE)
+})
+
+test('the measurements of one slow tab do not disturb each other', async () => {
+  disk.delay = 4000
+  const freeSpace = await newTab()
+  for (const free of await finished(Promise.all([freeSpace(WANTED), freeSpace(WANTED), freeSpace(WANTED)])))
+    expectCloseBelow(free, FREE)
+})
+
 test('a new tab finds the free space although each allocation takes seven seconds', async () => {
   disk.delay = 7000
   expectCloseBelow(await finished((await newTab())(WANTED)), FREE)
@@ -151,6 +170,18 @@ test('a refusal does not count if another tab has stolen the lock and allocated'
   expect(await finished((await newTab())(180e6))).toBe(180e6)
 })
 
+test("another tab's allocation that ends meanwhile does not prove a larger quota", async () => {
+  disk.quota = disk.usage + 100e6
+  disk.usage += 60e6
+  const release = async (): Promise<void> => {
+    disk.usage -= 60e6
+  }
+  disk.faults = [release]
+  const freeSpace = await newTab()
+  await finished(freeSpace(30e6))
+  expect(await finished(freeSpace(WANTED))).toBeLessThanOrEqual(100e6)
+})
+
 test.each([
   ['first', [silence, removal]],
   ['second', [nothing, removal, nothing, removal]],
@@ -165,6 +196,16 @@ test.each([
 test('if measuring fails twice in a new tab that has seen a refusal, nothing counts as free', async () => {
   disk.faults = [nothing, removal, nothing, removal]
   expect(await finished((await newTab())(36e6))).toBe(0)
+})
+
+test('a quota that has grown is still known to be limited', async () => {
+  const freeSpace = await newTab()
+  await finished(freeSpace(WANTED))
+  disk.quota = disk.usage + 150e6
+  await finished(freeSpace(WANTED))
+  await vi.advanceTimersByTimeAsync(600_000)
+  disk.faults = [silence, silence]
+  expectCloseBelow(await finished(freeSpace(WANTED)), 150e6)
 })
 
 test('if the browser stops reporting the usage, the space that was found earlier applies', async () => {
