@@ -123,7 +123,7 @@ const CI: Readonly<Record<string, Work>> = {
   'nemesis-leveldb': nemesis(30),
   'nemesis-jobs-space': space('--only', 'one,three,drain-three,drain-cache'),
   'nemesis-webkit': inWebKit(nemesis(1, '--workload', 'jobs', '--engine', 'webkit')),
-  'webkit-blobs': inWebKit(npm('test:webkit', '--dead-blobs')),
+  'webkit-blobs': inWebKit(npm('test:webkit', '--dead-blobs', '--closes')),
   'nemesis-pgbouncer': onPostgres(nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process')),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
   weigh: npm('weigh'),

@@ -1,14 +1,14 @@
-import { isChromium } from '../base/engine.ts'
+import { isChromium, isWebKit } from '../base/engine.ts'
 import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
 import { liveDatabases } from '../storage/forgotten.ts'
 import { lockRequests } from '../storage/lock-requests.ts'
 import { freeSpace, hasRoom } from '../storage/room.ts'
 import { FolderStore } from './folder-store.ts'
-import type { HostParts } from './host.ts'
-import { databaseStore } from './indexeddb-store.ts'
+import { type DatabaseStore, databaseStore } from './indexeddb-store.ts'
 import { hasSyncAccess, privateFolder, quotaLeft } from './opfs-folder.ts'
 import { type PairParts, pairedStore } from './paired-store.ts'
 import { withRecentFiles } from './recent-files.ts'
+import type { StorePlatform } from './replica-files.ts'
 import { LOG_GROWTH, reserveGuard, reservingDraft } from './reserving-draft.ts'
 import { COPIED_MAX, type FileStore, idsOf } from './store.ts'
 
@@ -21,6 +21,11 @@ export interface BrowserFacts {
   readonly logReserve: () => number
   /** True where the browser may stop a hidden tab without an event, as on a phone. */
   readonly mayBeStopped: boolean
+}
+
+interface StoreParts extends BrowserFacts {
+  /** Receives each database before its first use. */
+  readonly onDatabase: (database: DatabaseStore) => void
 }
 
 /** Returns the rule for where a file is written. docs/decisions/0081 gives the reasons. */
@@ -49,13 +54,14 @@ const placement =
  * Opens the file store of one ensemble, in IndexedDB and in the origin private file system (OPFS).
  * All pages and service workers of this browser share it.
  */
-async function storeOf(ensemble: EnsembleId, facts: BrowserFacts): Promise<FileStore> {
-  const admit = reserveGuard(measure, () => LOG_GROWTH + facts.logReserve())
+async function storeOf(ensemble: EnsembleId, parts: StoreParts): Promise<FileStore> {
+  const admit = reserveGuard(measure, () => LOG_GROWTH + parts.logReserve())
   const database = databaseStore(`${NAME}/${ensemble}`, quotaLeft, admit)
+  parts.onDatabase(database)
   const opened = await privateFolder([NAME, ensemble])
   if (opened === null) return withRecentFiles(database)
   const folder = new FolderStore(opened)
-  return withRecentFiles(pairedStore({ database, folder, onDisk: opened.onDisk, placeOf: placement(folder, facts) }))
+  return withRecentFiles(pairedStore({ database, folder, onDisk: opened.onDisk, placeOf: placement(folder, parts) }))
 }
 
 /**
@@ -66,17 +72,17 @@ async function storeOf(ensemble: EnsembleId, facts: BrowserFacts): Promise<FileS
  * `former` is the id before `recover`. `changeSecret` keeps the first half of the id, the *family*,
  * so the ancestors from such changes are found by their family.
  */
-async function withAncestors(facts: BrowserFacts, ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
+async function withAncestors(parts: StoreParts, ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
   const families = [ensemble, former].map(familyOf)
   // The third segment of a replica's database name is the id of its ensemble.
   const held = (await liveDatabases()).map((name) => name.split('/')[2]).filter(isEnsembleId)
   const ids = new Set([ensemble, former, ...held.filter((id) => families.includes(familyOf(id)))])
-  const stores = await Promise.all([...ids].map((id) => storeOf(id, facts)))
+  const stores = await Promise.all([...ids].map((id) => storeOf(id, parts)))
   const [own] = stores as [FileStore]
   return {
     find: async (id, purpose) =>
       (await Promise.all(stores.map((store) => store.find(id, purpose)))).find(Boolean) ?? null,
-    draft: reservingDraft(own, measure, facts.logReserve),
+    draft: reservingDraft(own, measure, parts.logReserve),
     ids: async () => (await Promise.all(stores.map(idsOf))).flat(),
     remove: async (id) => void (await Promise.all(stores.map((store) => store.remove(id)))),
     list: async () => (await Promise.all(stores.map((store) => store.list()))).flat(),
@@ -85,21 +91,26 @@ async function withAncestors(facts: BrowserFacts, ensemble: EnsembleId, former =
 }
 
 /**
- * Returns the parts of a `FileHost` that are specific to a browser's worker. `exclusive` takes a
+ * Returns the parts of `ReplicaFiles` that are specific to a browser's worker. `exclusive` takes a
  * lock that all workers of the browser share. `lasting` is false, because a page, unlike a replica
  * in Node, is not always on. `former` is the ensemble from which `recover` made this one, if any.
  */
-export const browserFiles = (
-  ensemble: EnsembleId,
-  former: EnsembleId | undefined,
-  facts: BrowserFacts,
-): Pick<HostParts, 'store' | 'exclusive' | 'lasting'> => ({
-  store: () => withAncestors(facts, ensemble, former),
-  exclusive: (name, signal, act) =>
-    navigator.locks.request(
-      `tabkeeper:${ensemble}:${name}`,
-      { signal: AbortSignal.any([signal, lockRequests.signal]) },
-      act,
-    ),
-  lasting: false,
-})
+export function browserFiles(ensemble: EnsembleId, former: EnsembleId | undefined, facts: BrowserFacts): StorePlatform {
+  const databases: DatabaseStore[] = []
+  const onDatabase = (database: DatabaseStore): void => void databases.push(database)
+  return {
+    store: () => withAncestors({ ...facts, onDatabase }, ensemble, former),
+    // In WebKit, a worker that is terminated during a transaction can block the deletion of its
+    // database until the tab is closed. Elsewhere it need not wait, perhaps for a stopped tab.
+    async closeStore() {
+      if (isWebKit()) await Promise.all(databases.map((database) => database.close()))
+    },
+    exclusive: (name, signal, act) =>
+      navigator.locks.request(
+        `tabkeeper:${ensemble}:${name}`,
+        { signal: AbortSignal.any([signal, lockRequests.signal]) },
+        act,
+      ),
+    lasting: false,
+  }
+}

@@ -70,11 +70,13 @@ type Write = <T>(requests: Requests<'readwrite', T>) => Promise<T>
 function connect(name: string) {
   let opened: Promise<IDBPDatabase> | null = null
   let deletions = 0
+  let isClosed = false
   /** Makes the next call reopen the database, after a failure or after it was closed. */
   const openAgain = (): void => {
     opened = null
   }
   const open = (): Promise<IDBPDatabase> => {
+    if (isClosed) return Promise.reject(new KeeperError('Closed', 'The replica of this page has ended.'))
     if (opened === null) {
       opened = openDB(name, 1, {
         upgrade(db, _from, _to, { done }) {
@@ -134,6 +136,10 @@ function connect(name: string) {
     /** Resolves with undefined if there is no database, whose creation would fail on a full disk. */
     ifExists: <Mode extends IDBTransactionMode, T>(mode: Mode, requests: Requests<Mode, T>): Promise<T | undefined> =>
       inTurn(async () => (opened !== null || (await databaseNames()).includes(name) ? run(mode, requests) : undefined)),
+    close(): Promise<void> {
+      isClosed = true
+      return inTurn(async () => (await opened?.catch(swallow()))?.close())
+    },
   }
 }
 
@@ -144,6 +150,8 @@ export interface DatabaseStore extends FileStore {
    * in use until a garbage collection, so it is read only if the original was lost or not finished.
    */
   backUp(id: string, content: Blob, digests: Bytes, reserve?: number): Promise<void>
+  /** Closes the connection after the running transaction. No other transaction begins. */
+  close(): Promise<void>
 }
 
 /**
@@ -159,7 +167,7 @@ export function databaseStore(
   room: () => Promise<number>,
   admit: (bytes: number, reserve?: number) => Promise<void> = async () => undefined,
 ): DatabaseStore {
-  const { writer, ifExists } = connect(name)
+  const { writer, ifExists, close } = connect(name)
   // A write must have taken its space before the next one is admitted.
   const inTurn = oneAtATime()
 
@@ -262,6 +270,7 @@ export function databaseStore(
     },
     ids: async () => ((await ifExists('readonly', (tx) => tx.objectStore('files').getAllKeys())) ?? []).map(String),
     room,
+    close,
   }
 }
 

@@ -47,6 +47,8 @@ export interface TaskFiles {
   linkOpened(link: IntroducingLink): void
   held(): Promise<HeldFiles>
   close(): void
+  /** Call it after `close`. Resolves when the worker may be terminated. */
+  release(): Promise<void>
 }
 
 /** What the worker's composition root (browser-parts.ts) provides to the Service. */

@@ -1,5 +1,5 @@
-// `npm run test:webkit -- [--reloads N] [--aborts] [--dead-blobs] [--cost]` tries WebKit's storage:
-// see ../README.md.
+// `npm run test:webkit -- [--reloads N] [--aborts] [--dead-blobs] [--closes] [--cost]` tries WebKit's
+// storage: see ../README.md.
 import { deepEqual } from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,12 +20,13 @@ const { values } = parseArgs({
     reloads: { type: 'string', default: '0' },
     aborts: { type: 'boolean' },
     'dead-blobs': { type: 'boolean' },
+    closes: { type: 'boolean' },
     cost: { type: 'boolean' },
   },
 })
 const reloads = Number(values.reloads)
-if (!Number.isInteger(reloads) || !(reloads > 0 || values.aborts || values['dead-blobs'] || values.cost)) {
-  console.error('Pass --reloads with a positive number, --aborts, --dead-blobs or --cost.')
+if (!Number.isInteger(reloads) || !(reloads > 0 || Object.values(values).includes(true))) {
+  console.error('Pass --reloads with a positive number, --aborts, --dead-blobs, --closes or --cost.')
   process.exit(2)
 }
 
@@ -108,6 +109,38 @@ async function mapDeadBlobs(tab: Tab, { pid }: Browser): Promise<string> {
   return 'only the dead inputs have failed'
 }
 
+/**
+ * Closes keepers while they read their files, and signs out. About one in ten workers that are
+ * terminated during a transaction keeps the database of files open, so that it cannot be deleted.
+ */
+async function closeAmidFiles(tab: Tab): Promise<string> {
+  const left = await within(
+    tab.run(`(async () => {
+      let id
+      for (let round = 0; round < 12; round++) {
+        const keeper = await tabkeeper.Keeper.open({ ensemble: 'closed' })
+        id = (await keeper.inspect()).ensembleId
+        await keeper.queue('files').add('save', new Blob([round]))
+        // Each inspection lists the files, in a transaction of its own.
+        const read = async () => {
+          for (;;) await keeper.inspect()
+        }
+        const readers = Promise.allSettled(Array.from({ length: 100 }, read))
+        await keeper.inspect()
+        await keeper.close()
+        await readers
+      }
+      await tabkeeper.Keeper.forget({ ensemble: 'closed', force: true })
+      const left = async () => (await indexedDB.databases()).map(({ name }) => name).filter((name) => name.includes(id))
+      for (let waits = 0; waits < 240 && (await left()).length > 0; waits++)
+        await new Promise((resolve) => setTimeout(resolve, 250))
+      return left()
+    })()`),
+  )
+  deepEqual(left, [])
+  return 'a sign-out has deleted the databases of keepers that were closed amid transactions'
+}
+
 /** Measures the CPU time of the whole browser for sequential calls, as the median of three rounds. */
 async function measureCost(tab: Tab, { pid }: Browser): Promise<string> {
   await tab.run(
@@ -143,6 +176,7 @@ const chromium =
 if (reloads > 0) await trial(launchWebKit, reloadUnderLoad)
 if (values.aborts) await trial(launchWebKit, abortEach)
 if (values['dead-blobs']) await trial(launchWebKit, mapDeadBlobs)
+if (values.closes) await trial(launchWebKit, closeAmidFiles)
 if (values.cost)
   for (const start of [launchWebKit, chromium(), chromium('--user-agent=AppleWebKit/605')])
     await trial(start, measureCost)

@@ -46,6 +46,30 @@ it('a database that could not be opened, or that the browser has closed, is open
   await expect.poll(() => store.list().catch(String)).toEqual([])
 })
 
+it('closing a database waits for its running transaction, and refuses the queued ones', async () => {
+  const store = databaseStore('closing', async () => Number.POSITIVE_INFINITY)
+  await (await store.draft('a', 0)).finish(new Uint8Array(0))
+  const events: string[] = []
+  const begun = Promise.withResolvers<void>()
+  const { transaction, close } = IDBDatabase.prototype
+  onTestFinished(() => void Object.assign(IDBDatabase.prototype, { transaction, close }))
+  IDBDatabase.prototype.transaction = function (...args) {
+    const tx = transaction.apply(this, args)
+    tx.addEventListener('complete', () => events.push('complete'))
+    begun.resolve()
+    return tx
+  }
+  IDBDatabase.prototype.close = function () {
+    events.push('close')
+    close.call(this)
+  }
+  const lists = Promise.allSettled([store.list(), store.list()])
+  await begun.promise
+  await store.close()
+  expect(events).toEqual(['complete', 'close'])
+  expect(await lists).toMatchObject([{ value: [{ id: 'a' }] }, { reason: { code: 'Closed' } }])
+})
+
 it.each(['a folder', 'IndexedDB'])(
   'a store in %s refuses at once a file without room, and leaves nothing of it',
   async (where) => {
