@@ -18,8 +18,8 @@ const PROVEN_MS_MAX = 300_000
 const ANSWER_MS = 3000
 /** The limit for one allocation in milliseconds. It is long, so that a slow device can measure. */
 const ALLOCATION_MS = 30_000
-/** For so many milliseconds after stealing the lock, a tab waits `ALLOCATION_MS` for it. */
-const PATIENT_MS = 2 * ALLOCATION_MS
+/** A tab waits for the lock as long as this many of its own allocations take. */
+const PATIENCE_FACTOR = 10
 /** An allocation fails when the lock has been stolen from it this often. */
 const THEFTS_MAX = 5
 /** The first allocation exceeds what is wanted by the usage, within these bounds in bytes. */
@@ -57,8 +57,8 @@ let proven = { quota: 0, until: 0 }
 let ceiling = Number.POSITIVE_INFINITY
 /** The site's usage at the last allocation, in bytes. */
 let lastUsage = 0
-/** When `PATIENT_MS` end, as a value of `performance.now()`. */
-let patientUntil = 0
+/** How long the last allocation held the lock, in milliseconds. */
+let lastDuration = 0
 
 const provenFree = (usage: number): number => Math.max(0, proven.quota - usage)
 
@@ -142,11 +142,13 @@ async function bisect(least: number, refused: number): Promise<number> {
 async function probe(size: number): Promise<Allocation> {
   for (let thefts = 0; thefts < THEFTS_MAX; thefts++) {
     const lock = await takeProbeLock()
+    const began = performance.now()
     const unlessStolen = new Promise<Allocation | null>((resolve, reject) => {
       void lock.stolen?.then(() => resolve(null))
       allocate(size).then(resolve, reject).finally(lock.release)
     })
     const allocation = await answered(unlessStolen, ALLOCATION_MS)
+    lastDuration = performance.now() - began
     if (allocation === null) continue
     updateBounds(allocation)
     return allocation
@@ -155,18 +157,13 @@ async function probe(size: number): Promise<Allocation> {
 }
 
 /**
- * Waits for the lock, and steals it from a holder that seems frozen. A frozen tab does not take the
- * lock again, so another long wait soon afterwards indicates slow tabs, which get more time.
+ * Waits for the lock, and steals it from a holder that seems frozen. If this tab's own allocations
+ * are slow, so are those of the others, which then get more time.
  */
-async function takeProbeLock(): Promise<HeldLock> {
+function takeProbeLock(): Promise<HeldLock> {
   const { locks } = navigator
-  const patience = performance.now() < patientUntil ? ALLOCATION_MS : ANSWER_MS
-  try {
-    return await waitForLock(locks, PROBE_FOLDER, AbortSignal.timeout(patience))
-  } catch {
-    patientUntil = performance.now() + PATIENT_MS
-    return stealLock(locks, PROBE_FOLDER)
-  }
+  const patience = clamp(Math.ceil(PATIENCE_FACTOR * lastDuration), ANSWER_MS, ALLOCATION_MS)
+  return waitForLock(locks, PROBE_FOLDER, AbortSignal.timeout(patience)).catch(() => stealLock(locks, PROBE_FOLDER))
 }
 
 interface Allocation {

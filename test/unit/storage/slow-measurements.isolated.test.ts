@@ -145,6 +145,15 @@ test('a frozen tab that holds the lock does not prevent a measurement', async ()
   expect(await frozen).toBe('stolen')
 })
 
+test('each frozen tab that holds the lock or waits for it delays a measurement only briefly', async () => {
+  const freeSpace = await newTab()
+  const frozen = [1, 2].map(() => locks.request('tabkeeper-space', silence).catch(() => 'stolen'))
+  const began = performance.now()
+  expectCloseBelow(await finished(freeSpace(WANTED)), FREE)
+  expect(performance.now() - began).toBeLessThan(20_000)
+  expect(await Promise.all(frozen)).toEqual(['stolen', 'stolen'])
+})
+
 test.each([
   ['its tab is stopped meanwhile', silence],
   ['another tab deletes its file', removal],
