@@ -16,10 +16,10 @@ export interface Stage {
   readonly env?: Readonly<Record<string, string | undefined>>
   /**
    * By default, two stages run concurrently, because a browser test keeps about one core busy.
-   * Before them, the stages that take `all-cores` run one at a time, and after them the `late` ones,
-   * which mostly wait, but need a core quickly when they wake. The `background` stages use the idle
-   * time of all three phases at the lowest priority, so they must have no deadline in real time.
-   * An `alone` stage runs when all others have ended.
+   * Before them, the stages that take `all-cores` run one at a time, and after them the `late`
+   * ones, which mostly wait, but need a core quickly when they wake. The `background` stages use
+   * the idle time of all three phases at the lowest priority, so they must have no deadline in real
+   * time. An `alone` stage runs when all others have ended.
    */
   readonly lane?: 'all-cores' | 'late' | 'background' | 'alone'
   /** What the stage needs besides npm's packages. jobs.ts derives the workflow's jobs from this. */

@@ -1,9 +1,10 @@
 // Runs IndexedDB transactions in a way that survives two habits of WebKit:
 //
 // - When iOS suspends the browser, it aborts the running transactions.
-// - If a worker ends while a transaction commits, its connection stays open until the tab is closed
-//   (WebKit bug 324094). That blocks upgrades and deletion. It blocks all transactions too if the
-//   worker has called `commit`, or has begun a second transaction on that connection.
+// - If a worker ends while a transaction commits, even one that only reads, its connection stays
+//   open until the tab is closed (WebKit bug 324094). That blocks upgrades and deletion. It blocks
+//   all transactions too if the worker has called `commit`, or has begun a second transaction on
+//   that connection.
 
 import pLimit from 'p-limit'
 import { swallow } from './debug.ts'

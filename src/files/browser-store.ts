@@ -1,4 +1,5 @@
 import { isChromium, isWebKit } from '../base/engine.ts'
+import { KeeperError } from '../base/errors.ts'
 import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
 import { liveDatabases } from '../storage/forgotten.ts'
 import { lockRequests } from '../storage/lock-requests.ts'
@@ -24,7 +25,7 @@ export interface BrowserFacts {
 }
 
 interface StoreParts extends BrowserFacts {
-  /** Receives each database before its first use. */
+  /** Receives each database before its first use, and throws if it must not be used. */
   readonly onDatabase: (database: DatabaseStore) => void
 }
 
@@ -97,13 +98,19 @@ async function withAncestors(parts: StoreParts, ensemble: EnsembleId, former = e
  */
 export function browserFiles(ensemble: EnsembleId, former: EnsembleId | undefined, facts: BrowserFacts): StorePlatform {
   const databases: DatabaseStore[] = []
-  const onDatabase = (database: DatabaseStore): void => void databases.push(database)
+  let isClosed = false
+  const onDatabase = (database: DatabaseStore): void => {
+    if (isClosed) throw new KeeperError('Closed', 'The replica of this page has ended.')
+    databases.push(database)
+  }
   return {
     store: () => withAncestors({ ...facts, onDatabase }, ensemble, former),
     // In WebKit, a worker that is terminated during a transaction can block the deletion of its
     // database until the tab is closed. Elsewhere it need not wait, perhaps for a stopped tab.
     async closeStore() {
-      if (isWebKit()) await Promise.all(databases.map((database) => database.close()))
+      if (!isWebKit()) return
+      isClosed = true
+      await Promise.all(databases.map((database) => database.close()))
     },
     exclusive: (name, signal, act) =>
       navigator.locks.request(

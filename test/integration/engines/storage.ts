@@ -1,5 +1,5 @@
-// `npm run test:webkit -- [--reloads N] [--aborts] [--dead-blobs] [--closes] [--cost]` tries WebKit's
-// storage: see ../README.md.
+// `npm run test:webkit -- [--reloads N] [--aborts] [--dead-blobs] [--closes] [--cost]` tries
+// WebKit's storage: see ../README.md.
 import { deepEqual } from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
