@@ -91,19 +91,16 @@ async function run(stage: Stage): Promise<Result> {
 export async function runStages(stages: readonly Stage[]): Promise<readonly Result[]> {
   mkdirSync('out', { recursive: true })
   const results: Result[] = []
-  const drain = async (queue: Stage[]): Promise<void> => {
-    for (let stage = queue.shift(); stage !== undefined; stage = queue.shift()) results.push(await run(stage))
+  const drain = async (...queues: Stage[][]): Promise<void> => {
+    for (const queue of queues)
+      for (let stage = queue.shift(); stage !== undefined; stage = queue.shift()) results.push(await run(stage))
   }
   const queueOf = (lane: Stage['lane']): Stage[] => stages.filter((stage) => stage.lane === lane)
   const ordinary = queueOf(undefined)
   const background = queueOf('background')
   const fillingIdleTime = drain(background)
   await drain(queueOf('all-cores'))
-  const lanes = [drain(ordinary), drain(ordinary)]
-  const fillingFreeLane = Promise.race(lanes).then(() => drain(background))
-  await Promise.all(lanes)
-  await drain(queueOf('late'))
-  await Promise.all([fillingIdleTime, fillingFreeLane])
+  await Promise.all([drain(ordinary, background), drain(ordinary), fillingIdleTime])
   await drain(queueOf('alone'))
   return results
 }

@@ -16,12 +16,11 @@ export interface Stage {
   readonly env?: Readonly<Record<string, string | undefined>>
   /**
    * By default, two stages run concurrently, because a browser test keeps about one core busy.
-   * Before them, the stages that take `all-cores` run one at a time, and after them the `late`
-   * ones, which mostly wait, but need a core quickly when they wake. The `background` stages use
-   * the idle time of all three phases at the lowest priority, so they must have no deadline in real
-   * time. An `alone` stage runs when all others have ended.
+   * Before them, the stages that take `all-cores` run one at a time. One `background` stage uses
+   * the idle time of both phases at the lowest priority, so it must have no deadline in real time.
+   * An `alone` stage runs when all others have ended.
    */
-  readonly lane?: 'all-cores' | 'late' | 'background' | 'alone'
+  readonly lane?: 'all-cores' | 'background' | 'alone'
   /** What the stage needs besides npm's packages. jobs.ts derives the workflow's jobs from this. */
   readonly needs?: readonly Need[]
 }
@@ -40,7 +39,6 @@ const seeds = (profile: string, range: string): Work => sim('--profile', profile
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
 const space = (...args: string[]): Work => npm('test:nemesis', '--workload', 'space', ...args)
 const onAllCores = (work: Work): Work => ({ ...work, lane: 'all-cores' })
-const late = (work: Work): Work => ({ ...work, lane: 'late' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
 /** `.ci/run` selects the headless shell for all other tests. This undoes that. */
 const inWholeBrowser = (work: Work): Work => needing(['chromium'], { ...work, env: { TABKEEPER_CHROMIUM: undefined } })
@@ -129,14 +127,14 @@ const CI: Readonly<Record<string, Work>> = {
   'nemesis-pgbouncer': onPostgres(nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process')),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
   weigh: npm('weigh'),
-  devices: late(devices('homes')),
-  day: late(inWholeBrowser(npm('test:day', '--actions', '16', '--session-timeout', '20000'))),
-  'day-stopped': late(inWholeBrowser(npm('test:day', '--stop', '--vote', 'tabs', '--actions', '8'))),
-  'day-people': late(
+  devices: alone(devices('homes')),
+  day: alone(inWholeBrowser(npm('test:day', '--actions', '16', '--session-timeout', '20000'))),
+  'day-stopped': alone(inWholeBrowser(npm('test:day', '--stop', '--vote', 'tabs', '--actions', '8'))),
+  'day-people': alone(
     inWholeBrowser(npm('test:people', '--actions', '10', '--session-timeout', '20000', '--wait-limit', '10000')),
   ),
-  'browser-whole': late(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
+  'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
   knip: { ...npx('knip'), lane: 'background' },
   mutants: sim('--mutations', '--mutation', MUTANT_SAMPLE.join(',')),
   'sim-exhaustive': sim('--exhaustive'),
