@@ -106,7 +106,7 @@ test.each([
   const tabs = []
   while (tabs.length < count) tabs.push(await newTab())
   for (const free of await finished(Promise.all(tabs.map((freeSpace) => freeSpace(WANTED)))))
-    expect(free).toBeLessThanOrEqual(FREE)
+    expectCloseBelow(free, FREE)
 })
 
 test('the measurements of one slow tab do not disturb each other', async () => {
