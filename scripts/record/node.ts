@@ -10,6 +10,7 @@ import { buildPackage, builtPackage } from '../../test/fixtures/prebuilt.ts'
 import { recordFolder } from '../../test/fixtures/recorded-folders.ts'
 import { storeWith06 } from '../../test/fixtures/stored-by-0.6.ts'
 import { storeWith08 } from '../../test/fixtures/stored-by-0.8.ts'
+import { storeWith010 } from '../../test/fixtures/stored-by-0.10.ts'
 import { PostgresHost } from '../../test/integration/servers/hosts.ts'
 import { type Program, tabkeeper } from '../../test/integration/servers/process.ts'
 import { storeFounded, storeLogs, storeUnnamed } from '../../test/integration/servers/stored-logs.ts'
@@ -144,6 +145,13 @@ const SCENES: Readonly<Record<string, Scene>> = {
   async 'member-meta'(top, record) {
     const keeper = await member(top)
     await storeWith08(keeper)
+    await keeper.close()
+    record(top)
+  },
+
+  async 'member-calls'(top, record) {
+    const keeper = await member(top)
+    await storeWith010(keeper)
     await keeper.close()
     record(top)
   },

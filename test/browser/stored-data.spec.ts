@@ -4,12 +4,21 @@ import { recordedSince } from '../fixtures/recordings.ts'
 import { CONTINUED, continueAfter06 } from '../fixtures/stored-by-0.6.ts'
 import { CONTINUED_AFTER_07, continueAfter07 } from '../fixtures/stored-by-0.7.ts'
 import { CONTINUED_AFTER_08, continueAfter08 } from '../fixtures/stored-by-0.8.ts'
+import { CONTINUED_AFTER_010, continueAfter010 } from '../fixtures/stored-by-0.10.ts'
 import { expect, type Page } from './fixtures.ts'
 import { open } from './in-page.ts'
 import { clockOf, linkAt, RECORDED_SECRET, restore, restoreServerFolder } from './recordings.ts'
 import { compact, ENSEMBLE, startServer, takeTurn } from './server-log-turns.ts'
 import { test } from './servers.ts'
 import { addEveryKind, hideOpfs, keeperOf } from './stored-jobs.ts'
+
+/** Runs the recorded task `file`, and returns the size and the end of its input. */
+const readStoredFile = (page: Page): Promise<unknown> =>
+  page.evaluate(async () => {
+    const queue = window.keeper.queue('q')
+    await queue.worker({ read: async (file: Blob) => `${file.size} ${await file.slice(-3).text()}` })
+    return queue.handle('read', 'file').result()
+  })
 
 for (const release of recordedSince('0.1'))
   test(`nodes, tasks and schedules stored by three tabs of ${release} open in a tab of the current build`, async ({
@@ -63,12 +72,7 @@ for (const release of recordedSince('0.3')) {
     await hideOpfs(today)
     await restore(today, release, 'without-opfs')
     await open(today, 'app')
-    const text = await today.evaluate(async () => {
-      const queue = window.keeper.queue('q')
-      await queue.worker({ read: async (file: Blob) => `${file.size} ${await file.slice(-3).text()}` })
-      return queue.handle('read', 'file').result()
-    })
-    expect(text).toBe('300003 end')
+    expect(await readStoredFile(today)).toBe('300003 end')
   })
 }
 
@@ -227,3 +231,26 @@ for (const release of recordedSince('0.9'))
     })
     expect(found).toEqual({ whilePaused: [21], results: [2, 4, 6] })
   })
+
+for (const release of recordedSince('0.10')) {
+  test(`Dates, digests of calls, reuse keys and recipes of ${release} open in the current build`, async ({ tabs }) => {
+    const [today] = (await tabs(1)) as [Page]
+    await restore(today, release, 'calls')
+    await open(today, 'app')
+    expect(await (await keeperOf(today)).evaluate(continueAfter010)).toEqual(CONTINUED_AFTER_010)
+  })
+
+  test(`a phone's file of ${release} opens from the OPFS, and after a power cut from its backup`, async ({
+    browsers,
+  }) => {
+    const [whole, cut] = (await browsers(2)) as [Page, Page]
+    for (const page of [whole, cut]) await restore(page, release, 'backed-up-file')
+    await cut.evaluate(async () =>
+      (await navigator.storage.getDirectory()).removeEntry('tabkeeper-files', { recursive: true }),
+    )
+    for (const page of [whole, cut]) {
+      await open(page, 'app')
+      expect(await readStoredFile(page)).toBe('300003 end')
+    }
+  })
+}

@@ -7,6 +7,7 @@ import sharp from 'sharp'
 import { poppler, printed, scanOf } from '../../fixtures/scans.ts'
 import { storeWith06 } from '../../fixtures/stored-by-0.6.ts'
 import { storeWith08 } from '../../fixtures/stored-by-0.8.ts'
+import { storeWith010 } from '../../fixtures/stored-by-0.10.ts'
 import { test as withApplications } from '../applications.ts'
 import { openAs } from '../fencing-owners.ts'
 import { expect, type Page, type Profile } from '../fixtures.ts'
@@ -193,6 +194,24 @@ test('paused-job', async ({ profile }) => {
     const job = await window.keeper.queue('q').map('double', [1, 2, 3], { id: 'paused' })
     await job.added
     await job.pause()
+  })
+  await record(await restarted(profile))
+})
+
+test('calls', async ({ profile }) => {
+  const page = await tabOf(profile)
+  await open(page, 'app')
+  await (await keeperOf(page)).evaluate(storeWith010)
+  await record(await restarted(profile))
+})
+
+// On a phone, Chromium has a new file in the OPFS, and for a minute its backup in IndexedDB.
+test('backed-up-file', async ({ profile }) => {
+  const page = await tabOf(profile)
+  await page.evaluate(() => void Object.defineProperty(navigator, 'userAgent', { value: 'Android' }))
+  await open(page, 'app')
+  await page.evaluate(async () => {
+    await window.keeper.queue('q').add('read', new Blob([new Uint8Array(300_000), 'end']), { id: 'file' })
   })
   await record(await restarted(profile))
 })

@@ -8,6 +8,7 @@ import { recordedSince } from '../../fixtures/recordings.ts'
 import { CONTINUED, continueAfter06 } from '../../fixtures/stored-by-0.6.ts'
 import { CONTINUED_AFTER_07, continueAfter07 } from '../../fixtures/stored-by-0.7.ts'
 import { CONTINUED_AFTER_08, continueAfter08 } from '../../fixtures/stored-by-0.8.ts'
+import { CONTINUED_AFTER_010, continueAfter010 } from '../../fixtures/stored-by-0.10.ts'
 import { HERE } from './networked-devices.ts'
 import { closedLater, device, folder } from './node-devices.ts'
 import { openedInPlace, setClockTo } from './recorded.ts'
@@ -38,6 +39,13 @@ test.each(recordedSince('0.8'))(
   'the folder of a Node member of %s opens with the meta of its jobs',
   async (release) => {
     expect(await continueAfter08(await openRecorded(release, 'member-meta'))).toEqual(CONTINUED_AFTER_08)
+  },
+)
+
+test.each(recordedSince('0.10'))(
+  'the folder of a Node member of %s opens with its Dates, digests of calls, reuse keys and recipes',
+  async (release) => {
+    expect(await continueAfter010(await openRecorded(release, 'member-calls'))).toEqual(CONTINUED_AFTER_010)
   },
 )
 
