@@ -27,7 +27,7 @@ function pack(from: string, into: string): string {
 
 /** Adds a set of recordings. If that fails, it undoes all changes, so that the release can be repeated. */
 function record(name: string): void {
-  for (const part of ['browser', 'node', 'trees']) {
+  for (const part of ['browser', 'node', 'trees', 'traces']) {
     const script = `scripts/record/${part}.ts`
     if (spawnSync(process.execPath, [script, name], { cwd: top, stdio: 'inherit' }).status === 0) continue
     rmSync(join(RECORDINGS, name), { recursive: true, force: true })
