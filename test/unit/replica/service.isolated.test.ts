@@ -1,10 +1,14 @@
 import 'fake-indexeddb/auto'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { BUILD } from '../../../src/base/build.ts'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { ReplicaId } from '../../../src/base/ids.ts'
+import { browserFiles } from '../../../src/files/browser-store.ts'
+import { ReplicaFiles } from '../../../src/files/replica-files.ts'
+import type { FileStore } from '../../../src/files/store.ts'
+import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
 import { answering } from '../../../src/replica/service/reply.ts'
-import { Service } from '../../../src/replica/service/service.ts'
+import { Service, type ServiceOptions } from '../../../src/replica/service/service.ts'
 import type { StartOptions } from '../../../src/replica/service/service-api.ts'
 import { workerPlatform } from '../../../src/replica/service/worker-platform.ts'
 import { Server } from '../../../src/sessions/server.ts'
@@ -73,24 +77,31 @@ it('refuses every call but `hello` and `close` before it has started, and never 
   expect(await idle.close()).toEqual({ ok: true })
 })
 
+/** Returns the parts of a service that can start, and the function that claims its browser's log. */
+function workingParts(): { claim: ReturnType<typeof browser>['claim']; parts: ServiceOptions } {
+  const { claim, databases, locks } = browser()
+  const parts: ServiceOptions = {
+    claim: async () => ({ ...(await claim()), lock: 'its lock' }),
+    adopt: async () => null,
+    storedReplicas: (_, ensemble) => storedReplicas('shop', ensemble, databases),
+    newerVoters: async () => [],
+    server: () => new Server(),
+    platform: workerPlatform,
+    pipe: never,
+    post: () => undefined,
+    locks: locks as unknown as LockManager,
+    leading: () => undefined,
+    notLeading: () => undefined,
+    exit: () => undefined,
+  }
+  return { claim, parts }
+}
+
 it.each(['close', 'discard'] as const)(
   'has released its identity when it answers to `%s`, and closing it again does no harm',
   async (end) => {
-    const { claim, databases, locks } = browser()
-    const running = new Service({
-      claim: async () => ({ ...(await claim()), lock: 'its lock' }),
-      adopt: async () => null,
-      storedReplicas: (_, ensemble) => storedReplicas('shop', ensemble, databases),
-      newerVoters: async () => [],
-      server: () => new Server(),
-      platform: workerPlatform,
-      pipe: never,
-      post: () => undefined,
-      locks: locks as unknown as LockManager,
-      leading: () => undefined,
-      notLeading: () => undefined,
-      exit: () => undefined,
-    })
+    const { claim, parts } = workingParts()
+    const running = new Service(parts)
     const { replica } = await running.start(options)
     await running[end]()
     const next = await claim()
@@ -100,3 +111,27 @@ it.each(['close', 'discard'] as const)(
     expect((await claim()).recovered.replica).not.toBe(next.recovered.replica)
   },
 )
+
+// A worker that WebKit terminates with an open database can block the deletion of that database.
+it('in WebKit, has closed the database of files when it answers to `close`', async () => {
+  vi.stubGlobal('navigator', { userAgent: 'AppleWebKit/605' })
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const random = (into: Uint8Array<ArrayBuffer>) => crypto.getRandomValues(into)
+  const { promise: opened, resolve } = Promise.withResolvers<FileStore>()
+  const running = new Service({
+    ...workingParts().parts,
+    files(context) {
+      const platform = browserFiles(context.ensemble, undefined, { logReserve: () => 0, mayBeStopped: true })
+      resolve(platform.store())
+      return new ReplicaFiles(context, { ...platform, store: () => opened, clock: nodeClock, random })
+    },
+  })
+  await running.start(options)
+  await (await (await opened).draft('a', 0)).finish(new Uint8Array(0))
+  const close = vi.spyOn(IDBDatabase.prototype, 'close')
+  onTestFinished(() => close.mockRestore())
+  await running.close()
+  expect(close.mock.contexts).toContainEqual(
+    expect.objectContaining({ name: expect.stringMatching(/^tabkeeper-files/) }),
+  )
+})
