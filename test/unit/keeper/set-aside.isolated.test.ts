@@ -36,12 +36,14 @@ async function pageWithCopies() {
 test('a set-aside copy is offered once, and can be read like a client', async () => {
   const { setAside, offer, release } = await pageWithCopies()
   expect(await offer()).toEqual([])
+  const before = Date.now()
   await setAside(create('/doc', 0, utf8('draft')), create('/doc/b'), create('/doc/a'))
   const [copy, ...others] = await offer()
   expect(others).toEqual([])
   expect(await offer()).toEqual([])
   if (copy === undefined) throw new Error('no copy')
-  expect(Date.now() - (copy.setAside?.at ?? 0)).toBeLessThan(60_000)
+  expect(copy.setAside?.at).toBeGreaterThanOrEqual(before)
+  expect(copy.setAside?.at).toBeLessThanOrEqual(Date.now())
   const [doc, children, none] = await Promise.all([
     copy.getData('/doc'),
     copy.getChildren('/doc'),
