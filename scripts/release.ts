@@ -51,7 +51,7 @@ try {
 
 if (!process.argv.includes('--skip-tests')) {
   console.log('Running all tests, which takes hours. If this commit has passed them, add --skip-tests.')
-  for (const script of ['test:ci', 'test:nightly'])
+  for (const script of ['test:ci', 'test:full', 'test:nightly'])
     if (spawnSync('npm', ['run', '--silent', script], { cwd: top, stdio: 'inherit' }).status !== 0)
       refuse(`npm run ${script} has failed, and nothing was changed.`)
 }

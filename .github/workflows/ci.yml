@@ -17,7 +17,7 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  TIER: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'nightly' || 'ci' }}
+  TIERS: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'full nightly' || 'ci' }}
 
 jobs:
   # scripts/stages/jobs.ts derives the jobs from the table of stages.
@@ -37,11 +37,11 @@ jobs:
         run: |
           node --input-type=module >> "$GITHUB_OUTPUT" <<'END'
           import { jobsOf } from './scripts/stages/jobs.ts'
-          console.log(`jobs=${JSON.stringify(jobsOf(process.env.TIER))}`)
+          console.log(`jobs=${JSON.stringify(process.env.TIERS.split(' ').flatMap(jobsOf))}`)
           END
 
   stages:
-    name: ${{ matrix.name }}
+    name: ${{ matrix.tier }} ${{ matrix.name }}
     needs: plan
     strategy:
       fail-fast: false
@@ -69,16 +69,17 @@ jobs:
       - name: Run the stages
         run: xargs npm run "test:$TIER" -- <<< "$STAGES"
         env:
+          TIER: ${{ matrix.tier }}
           STAGES: ${{ matrix.stages }}
           TABKEEPER_CHROMIUM: npm
       - name: Report the costs that exceed their estimates
-        if: ${{ !cancelled() && env.TIER == 'nightly' && matrix.name == 'unit' }}
+        if: ${{ !cancelled() && matrix.tier == 'nightly' && matrix.name == 'unit' }}
         run: sed -n 's/^COST /- /p' out/unit.log >> "$GITHUB_STEP_SUMMARY"
       - name: Keep the logs
         if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.name }}
+          name: logs-${{ matrix.tier }}-${{ matrix.name }}
           path: out/**/*.log
 
   # Each of these runners has Chrome, so `npm test` needs only npm's packages.

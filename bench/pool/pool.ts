@@ -7,8 +7,8 @@
 // line. It leaves out the first transfer and the last item, and counts no work of a nearly full
 // device. test/unit/task-worker/runners/pool-scenes.slow.test.ts compares each scene with its
 // recorded time. test/simulation/virtual-pool/scene-rows.ts has the scenes, and a scene's name
-// after the command runs only that one. `--runs` lists its runs. CI runs a third of the files, and
-// the nightly run all of them.
+// after the command runs only that one. `--runs` lists its runs. `test:full` runs a third of the
+// files, and the nightly run all of them.
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
 import { missing } from '../../test/integration/devices/requirements.ts'

@@ -1,9 +1,10 @@
 // Divides the stages among the jobs of the GitHub workflow. The workflow imports this file before
 // it has installed anything, so this file and the table must import no package.
-import { type Need, type Stage, selectStages } from './table.ts'
+import { type Need, type Stage, selectStages, type Tier } from './table.ts'
 
 /** One entry of the workflow's matrix. Its lists are separated by spaces. */
 export interface Job {
+  readonly tier: Tier
   readonly name: string
   readonly stages: string
   /** The arguments of `.ci/install`. */
@@ -16,7 +17,7 @@ export interface Job {
 const PRIVILEGED: readonly Need[] = ['network', 'unshare', 'webkit']
 
 /** Returns the name of the one job that runs this stage. Stages with similar needs share a job. */
-function jobOf({ name, tier, command, runner, lane, needs = [] }: Stage): string {
+function jobOf({ name, tier, command, runner, needs = [] }: Stage): string {
   const needsAny = (...some: Need[]): boolean => some.some((need) => needs.includes(need))
   if (runner === 'playwright') return 'browser'
   if (needsAny('postgres', 'zookeeper')) return 'servers'
@@ -25,19 +26,18 @@ function jobOf({ name, tier, command, runner, lane, needs = [] }: Stage): string
     // The nightly seeds take three of the six hours that GitHub allows a job.
     return tier === 'nightly' && !command.includes('--profile') ? 'exploration' : 'simulation'
   }
-  // Vitest limits the time to start a worker, and the other unit tests would leave it no idle core.
-  if (runner === 'vitest' && lane === 'background') return 'simulation'
   if (runner === 'vitest' || ['types', 'lint', 'knip'].includes(name)) return 'unit'
   return 'integration'
 }
 
 /** Returns the jobs that together run each stage of this tier once. */
-export function jobsOf(tier: Stage['tier']): readonly Job[] {
+export function jobsOf(tier: Tier): readonly Job[] {
   const all = selectStages(tier, [])
   return [...new Set(all.map(jobOf))].map((name) => {
     const stages = all.filter((stage) => jobOf(stage) === name)
     const needs = [...new Set(stages.flatMap((stage) => stage.needs ?? []))].sort()
     return {
+      tier,
       name,
       stages: stages.map((stage) => stage.name).join(' '),
       groups: ['npm', ...needs].join(' '),

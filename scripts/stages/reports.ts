@@ -33,7 +33,7 @@ function ofPlaywright({ stats, suites }: JSONReport): Tests {
   return { passed: stats.expected, skipped: stats.skipped + stats.flaky, failed }
 }
 
-function ofVitest(report: JsonTestResults): Tests {
+function ofVitest(report: JsonTestResults, tagsFilter: string | undefined): Tests {
   const failed = report.testResults.flatMap(({ name, status, message, assertionResults }) => {
     const file = relative('.', name)
     // A file that could not be loaded has no tests.
@@ -42,8 +42,18 @@ function ofVitest(report: JsonTestResults): Tests {
       .filter((test) => test.status === 'failed')
       .map((test) => `${file} ${test.fullName}: ${inShort(test.failureMessages?.[0])}`)
   })
-  return { passed: report.numPassedTests, skipped: report.numPendingTests + report.numTodoTests, failed }
+  // Vitest also reports the tests that the filter leaves to another stage as skipped.
+  const isSelected = (tags: readonly string[]): boolean =>
+    tagsFilter === undefined || tags.includes(tagsFilter.replace('!', '')) !== tagsFilter.startsWith('!')
+  const skipped = report.testResults
+    .flatMap(({ assertionResults }) => assertionResults)
+    .filter(({ status, tags }) => status !== 'passed' && status !== 'failed' && isSelected(tags))
+  return { passed: report.numPassedTests, skipped: skipped.length, failed }
 }
 
-export const readReport = (runner: Runner, file: string): Tests =>
-  (runner === 'vitest' ? ofVitest : ofPlaywright)(JSON.parse(readFileSync(file, 'utf8')))
+/** Reads the report that a stage with this command has written. */
+export function readReport(runner: Runner, file: string, command: readonly string[]): Tests {
+  const report = JSON.parse(readFileSync(file, 'utf8'))
+  const tagsFilter = command.find((_, index) => command[index - 1] === '--tagsFilter')
+  return runner === 'vitest' ? ofVitest(report, tagsFilter) : ofPlaywright(report)
+}

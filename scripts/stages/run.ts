@@ -5,14 +5,22 @@ import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { stripVTControlCharacters } from 'node:util'
 import { withoutShell } from '../programs.ts'
+import { measureCpuTime } from './cpu-time.ts'
 import { HAS_AUTOGROUPS, runWhenIdle } from './priority.ts'
 import { inShort, readReport, type Tests } from './reports.ts'
 import type { Stage } from './table.ts'
 
 export interface Result {
-  readonly name: string
+  readonly stage: Stage
   readonly ok: boolean
   readonly tests: Tests
+}
+
+interface Execution {
+  readonly status: number
+  readonly lines: readonly string[]
+  /** Null on a system that cannot measure it. */
+  readonly cpuSeconds: number | null
 }
 
 /** How often a running stage prints its latest line, in milliseconds. `npm test` ends sooner. */
@@ -24,8 +32,7 @@ const COMPILE_CACHE = resolve('node_modules/.cache/tabkeeper/node')
 
 export const secondsSince = (start: number): number => Math.round((performance.now() - start) / 1000)
 
-/** Runs the stage's command, and resolves with its exit code and its lines. */
-function execute({ name, command, env, runner, lane }: Stage): Promise<{ status: number; lines: string[] }> {
+function execute({ name, command, env, runner, lane }: Stage): Promise<Execution> {
   const [program, args] = withoutShell(command)
   if (runner === 'vitest') args.push('--reporter=default', '--reporter=json', `--outputFile.json=out/${name}.json`)
   const lines: string[] = []
@@ -41,12 +48,12 @@ function execute({ name, command, env, runner, lane }: Stage): Promise<{ status:
       ...env,
       BROWSER_TESTS: name,
       TESTS_ALONE: lane === 'alone' ? '1' : undefined,
-      TESTS_IN_BACKGROUND: lane === 'background' ? '1' : undefined,
     },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: lane === 'background' && HAS_AUTOGROUPS,
   })
   if (lane === 'background') runWhenIdle(child)
+  const stopMeasuring = child.pid === undefined ? () => null : measureCpuTime(child.pid)
   for (const input of [child.stdout, child.stderr])
     createInterface({ input }).on('line', (coloured) => {
       const line = stripVTControlCharacters(coloured)
@@ -58,38 +65,45 @@ function execute({ name, command, env, runner, lane }: Stage): Promise<{ status:
     child.once('close', (code) => {
       clearInterval(progress)
       log.end()
-      settle({ status: code ?? 1, lines })
+      settle({ status: code ?? 1, lines, cpuSeconds: stopMeasuring() })
     }),
   )
 }
 
-async function run(stage: Stage): Promise<Result> {
-  const { name, runner } = stage
+function formatCpuTime(seconds: number, budget: number | undefined): string {
+  const used = `CPU ${Math.round(seconds)} s`
+  if (budget === undefined) return used
+  return Math.round(seconds) > budget ? `${used}, OVER its budget of ${budget} s` : `${used}, budget ${budget} s`
+}
+
+/** Runs one stage, and prints its outcome. */
+export async function runStage(stage: Stage): Promise<Result> {
+  const { name, runner, budget } = stage
+  mkdirSync('out', { recursive: true })
   const start = performance.now()
   const report = `out/${name}.json`
   // A stage that leaves no report must not be judged by an earlier one.
   rmSync(report, { force: true })
-  const { status, lines } = await execute(stage)
+  const { status, lines, cpuSeconds } = await execute(stage)
   let tests: Tests = { passed: 0, skipped: 0, failed: [] }
   let problem = status === 0 ? null : `it exited with ${status}`
   try {
-    if (runner !== undefined) tests = readReport(runner, report)
+    if (runner !== undefined) tests = readReport(runner, report, stage.command)
     if (tests.skipped > 0) problem ??= `${tests.skipped} tests were skipped`
   } catch (error) {
     problem ??= `it left no report: ${error}`
   }
-  if (problem === null)
-    console.log(`passed  ${name} (${tests.passed > 0 ? `${tests.passed} tests, ` : ''}${secondsSince(start)} s)`)
+  const cost = `${secondsSince(start)} s${cpuSeconds === null ? '' : `; ${formatCpuTime(cpuSeconds, budget)}`}`
+  if (problem === null) console.log(`passed  ${name} (${tests.passed > 0 ? `${tests.passed} tests, ` : ''}${cost})`)
   else {
     for (const line of lines.filter((one) => !/^\s*✓/.test(one)).slice(-FAILURE_LINES)) console.log(`${name} │ ${line}`)
-    console.log(`FAILED  ${name} (${secondsSince(start)} s): ${problem}`)
+    console.log(`FAILED  ${name} (${cost}): ${problem}`)
   }
-  return { name, ok: problem === null, tests }
+  return { stage, ok: problem === null, tests }
 }
 
 /** Runs all these stages in their lanes, even if one fails. */
-export async function runStages(stages: readonly Stage[]): Promise<readonly Result[]> {
-  mkdirSync('out', { recursive: true })
+export async function runStages(stages: readonly Stage[], run: typeof runStage): Promise<readonly Result[]> {
   const results: Result[] = []
   const drain = async (...queues: Stage[][]): Promise<void> => {
     for (const queue of queues)

@@ -1,15 +1,17 @@
-// The stages of `npm test`, `npm run test:ci` and `npm run test:nightly`. Stages start in the order
-// of this table, so short ones come last, where they even out the lanes.
+// The stages of `npm test`, `test:ci`, `test:full` and `test:nightly`. Stages start in the order of
+// this table, so short ones come last, where they even out the lanes.
 import type { Runner } from './reports.ts'
 
 /** A group of Debian packages that `.ci/install` knows. */
 export type Need =
   'chromium' | 'firefox' | 'webkit' | 'network' | 'turn' | 'postgres' | 'zookeeper' | 'poppler' | 'systemd' | 'unshare'
 
+/** `test:ci` also runs the tier `test`. Together they are the gate. */
+export type Tier = 'test' | 'ci' | 'full' | 'nightly'
+
 export interface Stage {
   readonly name: string
-  /** `test:ci` also runs the tier `test`. */
-  readonly tier: 'test' | 'ci' | 'nightly'
+  readonly tier: Tier
   readonly command: readonly string[]
   /** The test runner whose report names the failed and skipped tests. */
   readonly runner?: Runner
@@ -23,6 +25,10 @@ export interface Stage {
   readonly lane?: 'all-cores' | 'background' | 'alone'
   /** What the stage needs besides npm's packages. jobs.ts derives the workflow's jobs from this. */
   readonly needs?: readonly Need[]
+  /** The CPU seconds that a stage of the gate may take on a slow machine. It fails nothing. */
+  readonly budget?: number
+  /** If true, the full run passes a new seed in `TEST_SEED`, and saves it. */
+  readonly hasFreshSeed?: boolean
 }
 
 type Work = Omit<Stage, 'name' | 'tier'>
@@ -38,9 +44,11 @@ const sim = (...args: string[]): Work => ({ ...npm('sim', ...args), lane: 'backg
 const seeds = (profile: string, range: string): Work => sim('--profile', profile, '--seeds', range)
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
 const space = (...args: string[]): Work => npm('test:nemesis', '--workload', 'space', ...args)
+const within = (budget: number, work: Work): Work => ({ ...work, budget })
+const fresh = (work: Work): Work => ({ ...work, hasFreshSeed: true })
 const onAllCores = (work: Work): Work => ({ ...work, lane: 'all-cores' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
-/** `.ci/run` selects the headless shell for all other tests. This undoes that. */
+/** Undoes the choice of the headless shell, which all other stages of the full run use. */
 const inWholeBrowser = (work: Work): Work => needing(['chromium'], { ...work, env: { TABKEEPER_CHROMIUM: undefined } })
 const inWebKit = (work: Work): Work => needing(['webkit'], work)
 const inAllEngines = (work: Work): Work => needing(['firefox', 'webkit'], work)
@@ -50,7 +58,7 @@ const devices = (...args: string[]): Work => needing(['network'], inWholeBrowser
 const servers = (...args: string[]): Work =>
   onPostgres(vitest('--config', 'test/integration/servers/vitest.config.ts', ...args))
 const shard = (n: number): Work =>
-  needing(['poppler'], browser('--grep-invert', '@smoke|@slow|@whole-browser|@alone', '--shard', `${n}/4`))
+  needing(['poppler'], browser('--grep-invert', '@gate|@smoke|@slow|@whole-browser|@alone', '--shard', `${n}/4`))
 /** A nightly simulation ends after 20 minutes, even if seeds are left. */
 const manySeeds = (profile: string, count: number): Work =>
   sim('--profile', profile, '--seeds', `1-${count}`, '--minutes', '20', '--jobs', '2')
@@ -89,23 +97,49 @@ const PAUSE_MARKS = [
 /** Words in the titles of the stories that guard data or locks, or that link two browsers. */
 const ENGINE_STORIES = ['data', 'lock', 'task', 'closed', 'crashes', 'reloaded', 'goes', 'browser joins', 'version']
 
-/** The files with tests that are tagged @smoke. Loading all others would double the stage's time. */
-const SMOKE_FILES = ['ensemble', 'readme', 'recipes', 'signaling'].map((name) => `test/browser/${name}.spec.ts`)
+/** The property tests of the task queue that take their seed from `TEST_SEED`. */
+const QUEUE_PROPERTIES = ['model', 'ordered-groups', 'failures'].map((name) => `test/unit/tasks/${name}.slow.test.ts`)
 
 const SLOW_UNIT_NEEDS: readonly Need[] = ['poppler', 'systemd', 'unshare']
 
 const TEST: Readonly<Record<string, Work>> = {
-  types: onAllCores(npx('tsc', '-b')),
-  lint: onAllCores(npx('biome', 'ci', '.')),
-  unit: onAllCores(vitest('--project', 'quick*')),
-  smoke: browser('--grep', '@smoke', ...SMOKE_FILES),
-  'sim-quick-zab': seeds('zab', '1-3'),
-  'sim-quick-tasks': seeds('tasks', '1-1'),
-  'sim-quick-walk': seeds('walk', '1-200'),
+  unit: within(90, onAllCores(vitest('--project', 'quick'))),
+  // Loading the other files, to look for the tag, would double the stage's time.
+  smoke: within(20, browser('--grep', '@smoke', 'test/browser/readme.spec.ts', 'test/browser/recipes.spec.ts')),
+  'sim-quick-zab': within(8, seeds('zab', '1-3')),
+  'sim-quick-tasks': within(8, seeds('tasks', '1-1')),
+  'sim-quick-walk': within(4, seeds('walk', '1-200')),
 }
 
 const CI: Readonly<Record<string, Work>> = {
-  'unit-slow': needing(SLOW_UNIT_NEEDS, onAllCores(vitest('--project', 'slow*'))),
+  types: within(25, onAllCores(npx('tsc', '-b'))),
+  lint: within(40, onAllCores(npx('biome', 'ci', '.'))),
+  'unit-isolated': within(110, onAllCores(vitest('--project', 'quick-isolated'))),
+  'unit-slow': within(500, onAllCores(vitest('--project', 'slow*', '--tagsFilter', '!full'))),
+  browser: within(200, browser('--grep', '@gate')),
+  package: within(80, npm('test:package')),
+  'stored-servers': within(35, servers('released')),
+  weigh: within(20, npm('weigh')),
+  knip: within(15, { ...npx('knip'), lane: 'background' }),
+  'sim-witness': within(6, seeds('witness', '1-4')),
+  'sim-journal': within(4, seeds('journal', '1-4')),
+  'sim-tree': within(5, seeds('tree', '1-2')),
+  'sim-hostile': within(3, seeds('hostile', '1-1')),
+  'sim-pool': within(4, seeds('pool', '1-2')),
+  'sim-files': within(6, seeds('files', '1-1')),
+  'sim-jobs': within(8, seeds('jobs', '1-1')),
+  'sim-devices': within(8, seeds('devices', '1-2')),
+  'sim-space': within(16, seeds('space', '17-17')),
+  'sim-holds': within(6, seeds('holds', '1-3')),
+  'sim-takeover': within(20, seeds('takeover', '1-100')),
+  'sim-restored': within(4, seeds('restored', '1-3')),
+  'sim-visits': within(4, seeds('visits', '1-3')),
+  'sim-secret': within(5, seeds('secret', '1-3')),
+  'sim-pauses': within(5, seeds('pauses', '1-2')),
+}
+
+const FULL: Readonly<Record<string, Work>> = {
+  unit: needing(SLOW_UNIT_NEEDS, onAllCores(vitest('--project', 'slow*', '--tagsFilter', 'full'))),
   // Three browsers and a member in Node keep both cores busy, and two such runs starve each other.
   'nemesis-jobs': onAllCores(nemesis(20, '--workload', 'jobs')),
   'nemesis-jobs-deploy': onAllCores(nemesis(20, '--workload', 'jobs', '--deploy')),
@@ -114,10 +148,9 @@ const CI: Readonly<Record<string, Work>> = {
   'browser-2': shard(2),
   'browser-3': shard(3),
   engines: inAllEngines(npm('test:engines', 'chromium 116', 'firefox', 'webkit', ...ENGINE_STORIES)),
-  servers: needing(['turn', 'firefox'], servers()),
+  servers: needing(['turn', 'firefox'], servers('--exclude', '**/released.test.ts')),
   zookeeper: zookeeper('zkcli', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
   'package-commands': npm('test:package', 'commands'),
-  'package-bundlers': npm('test:package'),
   'package-tutorial': npm('test:package', 'tutorial'),
   'package-node': npm('test:package', 'node-device'),
   'nemesis-leveldb': nemesis(30),
@@ -126,7 +159,7 @@ const CI: Readonly<Record<string, Work>> = {
   'webkit-blobs': inWebKit(npm('test:webkit', '--dead-blobs', '--closes')),
   'nemesis-pgbouncer': onPostgres(nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process')),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
-  weigh: npm('weigh'),
+  'fresh-properties': fresh(vitest(...QUEUE_PROPERTIES)),
   devices: alone(devices('homes')),
   day: alone(inWholeBrowser(npm('test:day', '--actions', '16', '--session-timeout', '20000'))),
   'day-stopped': alone(inWholeBrowser(npm('test:day', '--stop', '--vote', 'tabs', '--actions', '8'))),
@@ -135,29 +168,28 @@ const CI: Readonly<Record<string, Work>> = {
   ),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
   'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
-  knip: { ...npx('knip'), lane: 'background' },
   mutants: sim('--mutations', '--mutation', MUTANT_SAMPLE.join(',')),
   'sim-exhaustive': sim('--exhaustive'),
-  'sim-witness': seeds('witness', '1-30'),
-  'sim-journal': seeds('journal', '1-30'),
+  'sim-witness': seeds('witness', '5-30'),
+  'sim-journal': seeds('journal', '5-30'),
   'sim-zab': seeds('zab', '4-50'),
-  'sim-tree': seeds('tree', '1-20'),
-  'sim-hostile': seeds('hostile', '1-10'),
+  'sim-tree': seeds('tree', '3-20'),
+  'sim-hostile': seeds('hostile', '2-10'),
   'sim-tasks': seeds('tasks', '2-15'),
-  'sim-pool': seeds('pool', '1-20'),
-  'sim-files': seeds('files', '1-10'),
-  'sim-jobs': seeds('jobs', '1-3'),
-  'sim-devices': seeds('devices', '1-16'),
-  'sim-space': seeds('space', '17-22'),
-  'sim-holds': seeds('holds', '1-10'),
-  'sim-takeover': seeds('takeover', '1-400'),
-  'sim-restored': seeds('restored', '1-10'),
-  'sim-visits': seeds('visits', '1-10'),
-  'sim-secret': seeds('secret', '1-10'),
+  'sim-pool': seeds('pool', '3-20'),
+  'sim-files': seeds('files', '2-10'),
+  'sim-jobs': seeds('jobs', '2-3'),
+  'sim-devices': seeds('devices', '3-16'),
+  'sim-space': seeds('space', '18-22'),
+  'sim-holds': seeds('holds', '4-10'),
+  'sim-takeover': seeds('takeover', '101-400'),
+  'sim-restored': seeds('restored', '4-10'),
+  'sim-visits': seeds('visits', '4-10'),
+  'sim-secret': seeds('secret', '4-10'),
   'sim-pauses': sim('--profile', 'pauses', '--seeds', '1-30', '--require', PAUSE_MARKS.join(',')),
   'sim-walk': seeds('walk', '201-4000'),
-  // This comes last, because Vitest limits the time to start a worker, and `unit` leaves none idle.
-  'unit-virtual': { ...vitest('--project', 'virtual'), lane: 'background' },
+  // It ends by the clock, so in idle time it could play hardly any seeds.
+  'fresh-sim': fresh(alone(sim('--soak', '--minutes', '3', '--dir', 'out/soak'))),
 }
 
 const NIGHTLY: Readonly<Record<string, Work>> = {
@@ -207,6 +239,7 @@ const NIGHTLY: Readonly<Record<string, Work>> = {
 export const STAGES: readonly Stage[] = [
   ...Object.entries(TEST).map(([name, work]): Stage => ({ ...work, name, tier: 'test' })),
   ...Object.entries(CI).map(([name, work]): Stage => ({ ...work, name, tier: 'ci' })),
+  ...Object.entries(FULL).map(([name, work]): Stage => ({ ...work, name, tier: 'full' })),
   ...Object.entries(NIGHTLY).map(([name, work]): Stage => ({ ...alone(work), name, tier: 'nightly' })),
 ]
 
@@ -214,7 +247,7 @@ export const STAGES: readonly Stage[] = [
  * Returns the stages of a command that these names select, or all of them without names. `sim`
  * selects every `sim-…`, unless a stage has exactly that name. Throws if a name selects nothing.
  */
-export function selectStages(tier: Stage['tier'], names: readonly string[]): readonly Stage[] {
+export function selectStages(tier: Tier, names: readonly string[]): readonly Stage[] {
   const all = STAGES.filter((stage) => stage.tier === tier || (tier === 'ci' && stage.tier === 'test'))
   const selected = names.flatMap((name) => {
     const exact = all.filter((stage) => stage.name === name)

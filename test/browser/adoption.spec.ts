@@ -3,7 +3,7 @@ import { expect, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
 
 test('the browser quits with all its voters; reopening one tab is enough to continue', {
-  tag: ['@story', '@timed'],
+  tag: ['@story', '@timed', '@gate'],
 }, async ({ profile }) => {
   const pages = await profile.tabs(3)
   await Promise.all(pages.map((page) => open(page, 'orphans')))

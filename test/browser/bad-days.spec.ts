@@ -224,7 +224,7 @@ test('Keeper.open in a worker reports that it needs a host', async ({ tabs }) =>
   expect(said).toEqual(['Unsupported', expect.stringMatching(/In a worker.*tabkeeper\/service-worker.*workerHost/)])
 })
 
-test('when the worker dies, the keeper is lost, and no call hangs', { tag: '@story' }, async ({ tabs }) => {
+test('when the worker dies, the keeper is lost, and no call hangs', { tag: ['@story', '@gate'] }, async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   const said = await page.evaluate(async () => {
     let made: Worker | undefined

@@ -131,10 +131,9 @@ test('other pages are told, and a device keeps its files and tokens through two 
   expect(after.stat.mzxid).toBeGreaterThan(before.mzxid)
 })
 
-test('`open` with the new secret finishes a change after the page and the server have crashed', async ({
-  tabs,
-  host,
-}) => {
+test('`open` with the new secret finishes a change after the page and the server have crashed', {
+  tag: '@gate',
+}, async ({ tabs, host }) => {
   const server = await host('leveldb')
   const signaling = [server.url]
   let [page] = (await tabs(1)) as [Page]

@@ -65,9 +65,9 @@ for (const [what, dead] of [
   ['', false],
   [', which only a new document can open again', true],
 ] as const)
-  test(`the browser closes all databases amid writes${what}: keepers recover, and no acked write is lost`, async ({
-    tabs,
-  }) => {
+  test(`the browser closes all databases amid writes${what}: keepers recover, and no acked write is lost`, {
+    tag: dead ? [] : '@gate',
+  }, async ({ tabs }) => {
     const pages = (await tabs(2)) as [Page, Page]
     const sessions: string[] = []
     for (const page of pages)

@@ -36,7 +36,9 @@ const listed = (page: Page): Promise<string[]> =>
     LIST,
   )
 
-test('tabs that open together get one group, which survives localStorage.clear()', async ({ tabs }) => {
+test('tabs that open together get one group, which survives localStorage.clear()', { tag: '@gate' }, async ({
+  tabs,
+}) => {
   const pages = (await tabs(3)) as [Page, Page, Page]
   const groups = await Promise.all(pages.map((page) => openGroup(page)))
   expect(groups).toEqual(Array(3).fill(expect.stringMatching(/^notes-/)))

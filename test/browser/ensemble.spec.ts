@@ -2,7 +2,7 @@ import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, LONG_SESSION, open, settled, whenGone } from './in-page.ts'
 
 test('three tabs form one ensemble: one leads, all read what any wrote, and watches fire across', {
-  tag: '@story',
+  tag: ['@story', '@gate'],
 }, async ({ tabs }) => {
   const pages = await tabs(3)
   await Promise.all(pages.map((page) => open(page, 'form')))
@@ -66,7 +66,7 @@ test('three tabs form one ensemble: one leads, all read what any wrote, and watc
 })
 
 test('the leader crashes amid writes: another leads, nothing acknowledged is lost, its ephemerals vanish', {
-  tag: '@story',
+  tag: ['@story', '@gate'],
 }, async ({ tabs, crash }) => {
   const pages = await tabs(3)
   await Promise.all(pages.map((page) => open(page, 'crash', LONG_SESSION)))
@@ -117,10 +117,9 @@ test('the leader crashes amid writes: another leads, nothing acknowledged is los
   expect(await other.evaluate(() => window.keeper.state)).toBe('connected')
 })
 
-test('an ephemeral of a crashed tab is gone long before its session would time out', { tag: '@story' }, async ({
-  tabs,
-  crash,
-}) => {
+test('an ephemeral of a crashed tab is gone long before its session would time out', {
+  tag: ['@story', '@gate'],
+}, async ({ tabs, crash }) => {
   const pages = await tabs(3)
   await Promise.all(pages.map((page) => open(page, 'mortal', LONG_SESSION)))
   const leads = await settled(pages)
@@ -131,7 +130,7 @@ test('an ephemeral of a crashed tab is gone long before its session would time o
   await gone()
 })
 
-test('all tabs are closed and opened again: every acknowledged write is there', { tag: ['@story', '@smoke'] }, async ({
+test('all tabs are closed and opened again: every acknowledged write is there', { tag: ['@story', '@gate'] }, async ({
   tabs,
 }) => {
   const pages = await tabs(3)

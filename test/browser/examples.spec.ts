@@ -7,11 +7,9 @@ import { expect, type Page } from './fixtures.ts'
 const both = (pages: readonly Page[], look: (page: Page) => Promise<unknown>): Promise<unknown> =>
   Promise.all(pages.map(look))
 
-test('one-tab-polls: one tab polls, both show the answer, and the other one takes over', { tag: '@story' }, async ({
-  applications,
-  context,
-  openPage,
-}) => {
+test('one-tab-polls: one tab polls, both show the answer, and the other one takes over', {
+  tag: ['@story', '@gate'],
+}, async ({ applications, context, openPage }) => {
   const askers = new Set<Page>()
   context.on('request', (request) => {
     if (request.url().endsWith('/api/visitors')) askers.add(request.frame().page())

@@ -101,7 +101,7 @@ async function expectAllToWork(owner: Page, visitor: Page): Promise<void> {
   for (const page of [owner, visitor]) expect(await page.evaluate(lostSessions)).toEqual([])
 }
 
-/** CI tries each quick fault at one side, and the nightly run tries the remaining combinations. */
+/** The full run tries each quick fault at one side, and the nightly run the other combinations. */
 function tagOf(fault: string, side: string): string {
   const sideInCi = Object.keys(FAULTS).indexOf(fault) % 2 === 0 ? 'dials' : 'is dialed'
   return fault === 'hangs' || side !== sideInCi ? ' @slow' : ''

@@ -3,7 +3,7 @@ import { recordedSince } from '../fixtures/recordings.ts'
 import { type Owner, openAs } from './fencing-owners.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect } from './in-page.ts'
-import { restore } from './recordings.ts'
+import { gateIfLatest, restore } from './recordings.ts'
 
 /** Each kind of owner follows and precedes both kinds. The founder allows a journal. */
 const OWNERS: readonly Owner[] = ['mark', 'mark', 'version', 'version', 'mark']
@@ -38,9 +38,9 @@ const versionOf = (page: Page) =>
   )
 
 for (const hasJournal of [false, true])
-  test(`a fenced owner cannot write, in every pairing of owners, ${hasJournal ? 'with' : 'without'} a journal`, async ({
-    context,
-  }) => {
+  test(`a fenced owner cannot write, in every pairing of owners, ${hasJournal ? 'with' : 'without'} a journal`, {
+    tag: hasJournal ? '@gate' : [],
+  }, async ({ context }) => {
     let before: Page | undefined
     const confirmed: string[] = []
     for (const [realm, owner] of OWNERS.entries()) {
@@ -65,10 +65,9 @@ for (const hasJournal of [false, true])
 
 // In 0.6 and 0.7, the last write is only in a journal.
 for (const release of recordedSince('0.6'))
-  test(`in WebKit's mode, the successor of a crashed tab of ${release} reads its log without an upgrade`, async ({
-    context,
-    tabs,
-  }) => {
+  test(`in WebKit's mode, the successor of a crashed tab of ${release} reads its log without an upgrade`, {
+    tag: gateIfLatest(release),
+  }, async ({ context, tabs }) => {
     const [blank] = (await tabs(1)) as [Page]
     await restore(blank, release, 'webkit-mark')
     const successor = await openAs(context, 'mark', 1, true)

@@ -5,7 +5,7 @@ import { test } from './servers.ts'
 import { usageOf } from './site-usage.ts'
 
 // With 2.5 MB free, a replica refuses every write that adds data.
-test('a device whose disk fills during a task returns it, and works again when it has room', async ({
+test('a device whose disk fills during a task returns it, and works again when it has room', { tag: '@gate' }, async ({
   browsers,
   servers,
 }) => {

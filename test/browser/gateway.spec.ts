@@ -12,7 +12,7 @@ import { childrenOf, inspect, open } from './in-page.ts'
 const HERE = { host: '127.0.0.1', port: 0 }
 
 test('a gateway is a member among pages, serves their tree over TCP, and keeps it when the last page is closed', {
-  tag: '@story',
+  tag: ['@story', '@gate'],
 }, async ({ tabs }) => {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))
   const signal = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })

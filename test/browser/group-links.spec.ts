@@ -1,7 +1,7 @@
 // A link opens the group that it was made for, whichever `openGroup` of the page runs first.
 import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, type Page } from './fixtures.ts'
-import { linkAt, restore } from './recordings.ts'
+import { gateIfLatest, linkAt, restore } from './recordings.ts'
 import { test } from './servers.ts'
 
 /** Opens a group as `window.keeper`, and returns its ensemble's name. Notices go to `told`. */
@@ -77,7 +77,10 @@ test('any name takes the link of an ensemble that the application has named, eve
 
 // Release 0.4 was the first with groups.
 for (const release of recordedSince('0.4'))
-  test(`a link of ${release} opens the group of its name`, async ({ browsers, servers }) => {
+  test(`a link of ${release} opens the group of its name`, { tag: gateIfLatest(release) }, async ({
+    browsers,
+    servers,
+  }) => {
     const signaling = await servers.signal()
     const [ann, bob] = (await browsers(2)) as [Page, Page]
     const { notes } = await restore(ann, release, 'links')

@@ -3,13 +3,13 @@ import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, open } from './in-page.ts'
 import { ageFiles, EMPTY_BYTES, journaled, journals, ownJournal, TWENTY, writeTwenty } from './journals.ts'
-import { RECORDED_SECRET, restore } from './recordings.ts'
+import { gateIfLatest, RECORDED_SECRET, restore } from './recordings.ts'
 import { test } from './servers.ts'
 import { usageOf } from './site-usage.ts'
 
-test('the whole browser ends while acknowledged writes are in journals only: one tab reopened has them all', async ({
-  profile,
-}) => {
+test('the whole browser ends while acknowledged writes are in journals only: one tab reopened has them all', {
+  tag: '@gate',
+}, async ({ profile }) => {
   const pages = await journaled(profile, 'journal')
   await writeTwenty(pages[1] as Page)
   await profile.restart()
@@ -20,7 +20,9 @@ test('the whole browser ends while acknowledged writes are in journals only: one
 })
 
 for (const release of recordedSince('0.5'))
-  test(`the writes in the journal of the only tab of ${release} open in the current build`, async ({ tabs }) => {
+  test(`the writes in the journal of the only tab of ${release} open in the current build`, {
+    tag: gateIfLatest(release),
+  }, async ({ tabs }) => {
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'journal')
     expect(Math.max(...(await journals(today)))).toBeGreaterThan(EMPTY_BYTES)
@@ -39,10 +41,9 @@ test('the writes in a journal of 0.7 open on a phone', async ({ tabs }) => {
 
 // Since 0.8, an observer's records have a form of their own.
 for (const release of recordedSince('0.8'))
-  test(`the writes in the journal of an observer of ${release} open in the current build`, async ({
-    tabs,
-    servers,
-  }) => {
+  test(`the writes in the journal of an observer of ${release} open in the current build`, {
+    tag: gateIfLatest(release),
+  }, async ({ tabs, servers }) => {
     const options = { signaling: [await servers.signal()], secret: RECORDED_SECRET, voters: 1 as const }
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'observer-journal')

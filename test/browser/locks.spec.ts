@@ -4,7 +4,9 @@ import { LONG_SESSION, open } from './in-page.ts'
 import { play, programs, withholdsSharedLock } from './lock-programs.ts'
 import { runWebLocks } from './web-locks-body.ts'
 
-test('the same code behaves alike on navigator.locks and keeper.locks', { tag: '@story' }, async ({ tabs }) => {
+test('the same code behaves alike on navigator.locks and keeper.locks', { tag: ['@story', '@gate'] }, async ({
+  tabs,
+}) => {
   const [page] = await tabs(1)
   if (page === undefined) throw new Error('no page')
   await open(page, 'locks')

@@ -13,7 +13,9 @@ function recordWakeLocks(): void {
   }
 }
 
-test('a restart of the storage returns running tasks without a retry, and `shared` is read again', async ({ tabs }) => {
+test('a restart of the storage returns running tasks without a retry, and `shared` is read again', {
+  tag: '@gate',
+}, async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   await page.evaluate("import('/test/browser/pages/storage-faults.ts').then((faults) => { window.faults = faults })")
   const seen = await page.evaluate(async () => {

@@ -3,7 +3,7 @@ import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, test } from './fixtures.ts'
 import { count, openOnPhone, takeOver } from './phone-takeover.ts'
 import { Puppets } from './puppets.ts'
-import { restore } from './recordings.ts'
+import { gateIfLatest, restore } from './recordings.ts'
 
 let puppets: Puppets
 test.beforeEach(async ({ server }) => {
@@ -13,7 +13,7 @@ test.beforeEach(async ({ server }) => {
 // A browser with a stopped renderer does not quit by itself.
 test.afterEach(() => puppets.kill().then(() => puppets.end()))
 
-test('a tab takes over from a stopped one, which rejoins', async () => {
+test('a tab takes over from a stopped one, which rejoins', { tag: '@gate' }, async () => {
   const stopped = await takeOver(puppets)
   process.kill(stopped.pid, 'SIGCONT')
   await stopped.page.bringToFront()
@@ -28,7 +28,9 @@ test('a tab takes over from a stopped one, which rejoins', async () => {
 })
 
 for (const release of recordedSince('0.8'))
-  test(`a log that a tab of ${release} has taken over on a phone opens in the current build`, async () => {
+  test(`a log that a tab of ${release} has taken over on a phone opens in the current build`, {
+    tag: gateIfLatest(release),
+  }, async () => {
     const tab = await puppets.open()
     await restore(tab.page, release, 'takeover')
     expect(await count(await openOnPhone(tab))).toBe(3)

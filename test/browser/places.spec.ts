@@ -5,7 +5,7 @@ import { writeInvitation } from '../../src/keeper/joining/invitation-text.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 test('a page joins by a link that an email has mangled, and calls the inviting page', {
-  tag: '@story',
+  tag: ['@story', '@gate'],
 }, async ({ tabs }) => {
   const [a, b] = (await tabs(2)) as [Page, Page]
   const link = await a.evaluate(async () => {

@@ -5,10 +5,9 @@ import { expect, type Page } from './fixtures.ts'
 const open = async (openPage: (path: string) => Promise<Page>, origin: string, example: number): Promise<Page> =>
   openPage(`${origin}/test/browser/pages/react-guide.html?example=${example}`)
 
-test('under StrictMode each tab has one keeper and is one member, until it unmounts', { tag: '@story' }, async ({
-  applications,
-  openPage,
-}) => {
+test('under StrictMode each tab has one keeper and is one member, until it unmounts', {
+  tag: ['@story', '@gate'],
+}, async ({ applications, openPage }) => {
   const [a, b] = await Promise.all([open(openPage, applications, 3), open(openPage, applications, 3)])
   await expect(a.locator('p')).toHaveText(/^(me and Ann|Ann and me)$/)
   await expect(b.locator('p')).toHaveText(/^(me and Ann|Ann and me)$/)

@@ -6,7 +6,10 @@ import { test } from './servers.ts'
 const [job = ''] = blocksOf('test/browser/readme.spec.ts', 'README.md', 2)
 const [twoLines = ''] = blocksOf('test/browser/readme-device.spec.ts', 'README.md', 1)
 
-test("the README's two lines add a device, which shares the job", { tag: '@story' }, async ({ browsers, servers }) => {
+test("the README's two lines add a device, which shares the job", { tag: ['@story', '@gate'] }, async ({
+  browsers,
+  servers,
+}) => {
   const opens = twoLines.replace('wss://signal.example.org', await servers.signal())
   const program = `${job.replace(/^const keeper = .*\n/m, opens).replace('2000', '20')}window.keeper = keeper`
   const [laptop, phone] = (await browsers(2)) as [Page, Page]

@@ -19,9 +19,9 @@ test("an edited number of the README's job gets a new result", async ({ tabs }) 
   expect((await run(page, hurried(JOB).replace('7, 8', '7, 9'))).at(-1)).toBe('1,4,9,16,25,36,49,81')
 })
 
-test("two tabs share the README's job, and one finishes it when the other closes", { tag: '@story' }, async ({
-  tabs,
-}) => {
+test("two tabs share the README's job, and one finishes it when the other closes", {
+  tag: ['@story', '@gate'],
+}, async ({ tabs }) => {
   const [first, second] = (await tabs(2)) as [Page, Page]
   for (const page of [first, second]) {
     await start(page, JOB)

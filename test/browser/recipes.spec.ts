@@ -1,7 +1,7 @@
 import { expect, type Page, test } from './fixtures.ts'
 import { open, settled } from './in-page.ts'
 
-test('locks, elections and groups hold between tabs', { tag: '@story' }, async ({ tabs, crash }) => {
+test('locks, elections and groups hold between tabs', { tag: ['@story', '@gate'] }, async ({ tabs, crash }) => {
   const pages = (await tabs(3)) as [Page, Page, Page]
   await Promise.all(pages.map((page) => open(page, 'recipes')))
   await settled(pages)

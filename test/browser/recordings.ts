@@ -4,7 +4,7 @@ import { basename, dirname, join, relative } from 'node:path'
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib'
 import { ClassicLevel } from 'classic-level'
 import { PLACE } from '../../src/node/leveldb/own-files.ts'
-import { RECORDINGS } from '../fixtures/recordings.ts'
+import { RECORDINGS, recordedSince } from '../fixtures/recordings.ts'
 import { readStorage, writeStorage } from './origin-storage.ts'
 
 /** A page of Playwright or of Puppeteer. */
@@ -27,6 +27,9 @@ export interface Recording {
 
 /** The secret of all recorded ensembles that have one. */
 export const RECORDED_SECRET = 'a secret of 16 bytes or more'
+
+/** Returns the tags of a test that opens this release's data. The gate opens only the latest. */
+export const gateIfLatest = (release: string): string[] => (recordedSince(release).length === 1 ? ['@gate'] : [])
 
 const fileOf = (release: string, scene: string): string => join(RECORDINGS, release, `browser-${scene}.json.br`)
 

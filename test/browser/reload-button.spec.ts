@@ -139,11 +139,9 @@ const applicationOf = (release: string): string => `${HEAD}<h1>${release}</h1>
   <script type="module">${PROGRAM}; window.keeper = keeper</script>`
 
 for (const update of ['is not downloaded yet', 'is waiting', 'is waiting while the page sends requests'] as const) {
-  test(`the button of offline.md gets past cached files if the update ${update}`, async ({
-    nextLib,
-    context,
-    openPage,
-  }) => {
+  test(`the button of offline.md gets past cached files if the update ${update}`, {
+    tag: update.endsWith('requests') ? '@gate' : [],
+  }, async ({ nextLib, context, openPage }) => {
     await buildPackage()
     const libs: Record<string, string> = { current: join(import.meta.dirname, '../../lib'), next: nextLib }
     let deployed = 'current'

@@ -34,10 +34,9 @@ test('after the only tab reloads, everything that its previous session held is r
   expect(found).toEqual({ mortal: null, isFree: true })
 })
 
-test('a task whose tab is reloaded goes back to the queue without cost; a crash of the tab still counts', async ({
-  tabs,
-  crash,
-}) => {
+test('a task whose tab is reloaded goes back to the queue without cost; a crash of the tab still counts', {
+  tag: '@gate',
+}, async ({ tabs, crash }) => {
   /**
    * Opens the keeper with a worker that never ends a task. Gives the task's report once its run of
    * this number has begun.

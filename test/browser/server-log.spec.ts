@@ -78,10 +78,9 @@ async function close(...pages: readonly Page[]): Promise<void> {
   for (const page of pages) for (const one of page.context().pages()) await one.close()
 }
 
-test('a new browser reads alone what another one has saved, and can create a new ensemble from it', async ({
-  browsers,
-  crash,
-}) => {
+test('a new browser reads alone what another one has saved, and can create a new ensemble from it', {
+  tag: '@gate',
+}, async ({ browsers, crash }) => {
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   await open(ann, 'notes', shared())
   await ann.evaluate(() => window.keeper.create('/notes').then(() => undefined))

@@ -70,7 +70,7 @@ async function setQuota({ page }: Puppet, quotaSize: number): Promise<void> {
   await session.send('Storage.overrideQuotaForOrigin', { origin: puppets.origin, quotaSize })
 }
 
-test('the other group is closed and kept, until a call reopens or forgets it', async () => {
+test('the other group is closed and kept, until a call reopens or forgets it', { tag: '@gate' }, async () => {
   const tab = await puppets.open()
   const diary = await twoGroups(tab)
   expect(await signOut(tab)).toEqual([expect.stringMatching(`${diary}.*forget.*reopen`)])
@@ -187,7 +187,7 @@ test('a browser that is killed at each step of the migration keeps both groups',
   }
 })
 
-test('a new group survives a browser that is killed after its first write', async () => {
+test('a new group survives a browser that is killed after its first write', { tag: '@gate' }, async () => {
   const tab = await puppets.open()
   await noteIn(tab)
   await tab.page.evaluate(() =>

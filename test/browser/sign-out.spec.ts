@@ -4,7 +4,7 @@ import type { Dialog } from 'puppeteer-core'
 import { recordedSince } from '../fixtures/recordings.ts'
 import { expect, test } from './fixtures.ts'
 import { AWAKE, type Puppet, Puppets } from './puppets.ts'
-import { restore } from './recordings.ts'
+import { gateIfLatest, restore } from './recordings.ts'
 import { LogServer } from './server-vote.ts'
 import { save, signOut, type User, visit } from './sign-out-steps.ts'
 
@@ -152,11 +152,14 @@ function* everyStep(): Generator<number> {
 
 test('a page crashes at each stage of signing out', () => disturb(['crash'], STAGES))
 
-test('a page crashes after the commit point, beside a frozen tab', () =>
-  disturb(['freeze', 'crash'], ['removeItem tabkeeper:groups']))
+test('a page crashes after the commit point, beside a frozen tab', { tag: '@gate' }, () =>
+  disturb(['freeze', 'crash'], ['removeItem tabkeeper:groups']),
+)
 
 for (const release of recordedSince('0.7'))
-  test(`a sign-out that ${release} has committed before a crash is completed by the current build`, async () => {
+  test(`a sign-out that ${release} has committed before a crash is completed by the current build`, {
+    tag: gateIfLatest(release),
+  }, async () => {
     const tab = await puppets.open()
     const user = (await restore(tab.page, release, 'sign-out')).notes['user'] as User
     expect(await stored(tab, user.id)).not.toEqual([])
@@ -171,7 +174,7 @@ for (const faults of [['crash'], ['freeze'], ['freeze', 'crash']] as const) {
   })
 }
 
-test('beside a frozen tab, the user signs out, and returns by an invitation', async () => {
+test('beside a frozen tab, the user signs out, and returns by an invitation', { tag: '@gate' }, async () => {
   const server = new LogServer()
   await server.start('--first-start')
   try {

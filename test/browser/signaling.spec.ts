@@ -16,7 +16,7 @@ const part = async (pages: readonly Page[], complaints: string[]): Promise<void>
 }
 
 test('pages of two browsers form one ensemble by a signaling server and a secret; then they do not need the server', {
-  tag: ['@story', '@smoke'],
+  tag: ['@story', '@gate'],
 }, async ({ browsers, complaints }) => {
   const server = await serve()
   const signaling = [urlOf(server)]

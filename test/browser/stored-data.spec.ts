@@ -7,7 +7,7 @@ import { CONTINUED_AFTER_08, continueAfter08 } from '../fixtures/stored-by-0.8.t
 import { CONTINUED_AFTER_010, continueAfter010 } from '../fixtures/stored-by-0.10.ts'
 import { expect, type Page } from './fixtures.ts'
 import { open } from './in-page.ts'
-import { clockOf, linkAt, RECORDED_SECRET, restore, restoreServerFolder } from './recordings.ts'
+import { clockOf, gateIfLatest, linkAt, RECORDED_SECRET, restore, restoreServerFolder } from './recordings.ts'
 import { compact, ENSEMBLE, startServer, takeTurn } from './server-log-turns.ts'
 import { test } from './servers.ts'
 import { addEveryKind, hideOpfs, keeperOf } from './stored-jobs.ts'
@@ -20,10 +20,13 @@ const readStoredFile = (page: Page): Promise<unknown> =>
     return queue.handle('read', 'file').result()
   })
 
+/** These releases have introduced the formats of the log in IndexedDB, so the gate opens them too. */
+const FIRST_FORMATS = ['0.1', '0.2']
+
 for (const release of recordedSince('0.1'))
-  test(`nodes, tasks and schedules stored by three tabs of ${release} open in a tab of the current build`, async ({
-    tabs,
-  }) => {
+  test(`nodes, tasks and schedules stored by three tabs of ${release} open in a tab of the current build`, {
+    tag: FIRST_FORMATS.includes(release) ? '@gate' : gateIfLatest(release),
+  }, async ({ tabs }) => {
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'three-tabs')
     await open(today, 'app')
@@ -48,10 +51,9 @@ for (const release of recordedSince('0.1'))
   })
 
 for (const release of recordedSince('0.3')) {
-  test(`the compacted server log of ${release} opens in a new browser, and in the one that wrote it`, async ({
-    browsers,
-    servers,
-  }) => {
+  test(`the compacted server log of ${release} opens in a new browser, and in the one that wrote it`, {
+    tag: gateIfLatest(release),
+  }, async ({ browsers, servers }) => {
     const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
     const recording = await restore(ann, release, 'server-log')
     await restoreServerFolder(recording, servers.folder)
@@ -67,7 +69,9 @@ for (const release of recordedSince('0.3')) {
     expect(await takeTurn(eve, 'four')).toEqual(['three', 40_000])
   })
 
-  test(`a task's file that ${release} has stored without the OPFS opens in the current build`, async ({ tabs }) => {
+  test(`a task's file that ${release} has stored without the OPFS opens in the current build`, {
+    tag: gateIfLatest(release),
+  }, async ({ tabs }) => {
     const [today] = (await tabs(1)) as [Page]
     await hideOpfs(today)
     await restore(today, release, 'without-opfs')
@@ -77,10 +81,9 @@ for (const release of recordedSince('0.3')) {
 }
 
 for (const release of recordedSince('0.4'))
-  test(`an unfinished job, task files, a guest link and a remembered group of ${release} open in the current build`, async ({
-    browsers,
-    servers,
-  }) => {
+  test(`an unfinished job, task files, a guest link and a remembered group of ${release} open in the current build`, {
+    tag: gateIfLatest(release),
+  }, async ({ browsers, servers }) => {
     const signaling = await servers.signal()
     const group = { name: 'album', signaling: [signaling] }
     const [today] = (await browsers(1)) as [Page]
@@ -118,7 +121,9 @@ for (const release of recordedSince('0.4'))
   })
 
 for (const release of recordedSince('0.5')) {
-  test(`packed inputs and results of ${release} open in the current build`, async ({ tabs }) => {
+  test(`packed inputs and results of ${release} open in the current build`, { tag: gateIfLatest(release) }, async ({
+    tabs,
+  }) => {
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'packs')
     await open(today, 'app')
@@ -141,7 +146,9 @@ for (const release of recordedSince('0.5')) {
     expect(found).toEqual({ finished: labels, waiting: labels, runs: 200 })
   })
 
-  test(`a job of ${release} recognizes its inputs by their digests, before and after it runs`, async ({ tabs }) => {
+  test(`a job of ${release} recognizes its inputs by their digests, before and after it runs`, {
+    tag: gateIfLatest(release),
+  }, async ({ tabs }) => {
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'digests')
     await open(today, 'app')
@@ -155,10 +162,9 @@ for (const release of recordedSince('0.5')) {
     expect([await addEveryKind(today, 'other'), await addEveryKind(today, 'same')]).toEqual(['NodeExists', 'added'])
   })
 
-  test(`a named link of ${release} keeps its terms, admits a guest, and can be revoked`, async ({
-    browsers,
-    servers,
-  }) => {
+  test(`a named link of ${release} keeps its terms, admits a guest, and can be revoked`, {
+    tag: gateIfLatest(release),
+  }, async ({ browsers, servers }) => {
     const signaling = await servers.signal()
     const [today, guest] = (await browsers(2)) as [Page, Page]
     const { notes } = await restore(today, release, 'named-link')
@@ -177,9 +183,9 @@ for (const release of recordedSince('0.5')) {
 }
 
 for (const release of recordedSince('0.6'))
-  test(`spilled results, the ledger of a job and a stopped group of ${release} open in the current build`, async ({
-    tabs,
-  }) => {
+  test(`spilled results, the ledger of a job and a stopped group of ${release} open in the current build`, {
+    tag: gateIfLatest(release),
+  }, async ({ tabs }) => {
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'spilled-results')
     await open(today, 'app')
@@ -195,10 +201,9 @@ test('mapped ids, an incomplete job and a half-deleted job of 0.7 open in the cu
 })
 
 for (const release of recordedSince('0.8'))
-  test(`the meta of jobs of ${release}, and results in the tree, open in the current build and from the server log`, async ({
-    browsers,
-    servers,
-  }) => {
+  test(`the meta of jobs of ${release}, and results in the tree, open in the current build and from the server log`, {
+    tag: gateIfLatest(release),
+  }, async ({ browsers, servers }) => {
     const [today, fresh] = (await browsers(2)) as [Page, Page]
     const recording = await restore(today, release, 'job-meta')
     await restoreServerFolder(recording, servers.folder)
@@ -215,7 +220,7 @@ for (const release of recordedSince('0.8'))
   })
 
 for (const release of recordedSince('0.9'))
-  test(`a paused job of ${release} waits until it is resumed`, async ({ tabs }) => {
+  test(`a paused job of ${release} waits until it is resumed`, { tag: gateIfLatest(release) }, async ({ tabs }) => {
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'paused-job')
     await open(today, 'app')
@@ -233,16 +238,18 @@ for (const release of recordedSince('0.9'))
   })
 
 for (const release of recordedSince('0.10')) {
-  test(`Dates, digests of calls, reuse keys and recipes of ${release} open in the current build`, async ({ tabs }) => {
+  test(`Dates, digests of calls, reuse keys and recipes of ${release} open in the current build`, {
+    tag: gateIfLatest(release),
+  }, async ({ tabs }) => {
     const [today] = (await tabs(1)) as [Page]
     await restore(today, release, 'calls')
     await open(today, 'app')
     expect(await (await keeperOf(today)).evaluate(continueAfter010)).toEqual(CONTINUED_AFTER_010)
   })
 
-  test(`a phone's file of ${release} opens from the OPFS, and after a power cut from its backup`, async ({
-    browsers,
-  }) => {
+  test(`a phone's file of ${release} opens from the OPFS, and after a power cut from its backup`, {
+    tag: gateIfLatest(release),
+  }, async ({ browsers }) => {
     const [whole, cut] = (await browsers(2)) as [Page, Page]
     for (const page of [whole, cut]) await restore(page, release, 'backed-up-file')
     await cut.evaluate(async () =>

@@ -104,7 +104,7 @@ const results = (page: Page, ids: readonly string[]) =>
   }, ids)
 
 test('a photo of 4 MB becomes a thumbnail in another tab, although the tab that added it is closed', {
-  tag: '@story',
+  tag: ['@story', '@gate'],
 }, async ({ tabs }) => {
   const [adding, working] = (await tabs(2)) as [Page, Page]
   await enter([adding, working])

@@ -37,7 +37,9 @@ async function signalThatKeeps(folder: string): Promise<readonly [url: string, c
   return [await command.waitFor(/ws:[^\s,]+/), command]
 }
 
-test('a newer tab ends three older ones, and gets their data, their lock and their task', async ({ tabs }) => {
+test('a newer tab ends three older ones, and gets their data, their lock and their task', { tag: '@gate' }, async ({
+  tabs,
+}) => {
   const [newer, ...older] = (await tabs(4)) as [Page, Page, Page, Page]
   for (const page of older) await open(page, 'app', LONG_SESSION)
   const busy = older[((await settled(older)) + 1) % 3] as Page
@@ -92,7 +94,9 @@ test('a newer tab ends three older ones, and gets their data, their lock and the
   expect(codes).toEqual(Object.fromEntries(Object.keys(codes).map((name) => [name, 'UpdateNeeded'])))
 })
 
-test('after a rollback the data opens only in the newer release, and the user can sign out', async ({ tabs }) => {
+test('after a rollback the data opens only in the newer release, and the user can sign out', { tag: '@gate' }, async ({
+  tabs,
+}) => {
   const [newer, older, second] = (await tabs(3)) as [Page, Page, Page]
   await open(older, 'app')
   await open(second, 'app')

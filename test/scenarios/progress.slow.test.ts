@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import type { ReplicaId } from '../../src/base/ids.ts'
 import { configOf } from '../../src/zab/history.ts'

@@ -15,5 +15,6 @@ export function commit(): string {
   return git('status', '--porcelain', '--', ':/src', ':/test/simulation') === '' ? hash : `${hash}+`
 }
 
-/** Each commit begins at seeds of its own, and always at the same ones. */
-export const firstSeed = (): number => Number.parseInt(git('rev-parse', '--short=7', 'HEAD').slice(0, 7), 16) || 1
+/** Unless `TEST_SEED` is set, each commit begins at seeds of its own, and always at the same ones. */
+export const firstSeed = (): number =>
+  Number(process.env['TEST_SEED']) || Number.parseInt(git('rev-parse', '--short=7', 'HEAD').slice(0, 7), 16) || 1

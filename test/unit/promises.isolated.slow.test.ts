@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { JSONReport, JSONReportSpec, JSONReportSuite } from '@playwright/test/reporter'
 import { beforeAll, expect, test } from 'vitest'
-import { type Stage, selectStages } from '../../scripts/stages/table.ts'
+import { type Stage, selectStages, type Tier } from '../../scripts/stages/table.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const unitFiles = readdirSync(`${top}test/unit`, { recursive: true, encoding: 'utf8' })
@@ -40,8 +40,14 @@ function selects({ runner, command }: Stage, { title, tags, file }: JSONReportSp
 /** A file, folder or command in backticks, and optionally a part of a test's title in quotes. */
 const REFERENCE = /`([^`]+)`(?: "([^"]+)")?/g
 
+/** True if this tier runs tests of the file. The gate runs none if the whole file has the tag `full`. */
+function runsFile(tier: Tier, path: string): boolean {
+  if (path.includes('.nightly.')) return tier === 'nightly'
+  return tier !== 'ci' || !/^\/\/ @module-tag\sfull$/m.test(readFileSync(top + path, 'utf8'))
+}
+
 /** True if a stage of this tier runs a test that the reference names. */
-function isRun(tier: Stage['tier'], [, name = '', title = '']: RegExpMatchArray): boolean {
+function isRun(tier: Tier, [, name = '', title = '']: RegExpMatchArray): boolean {
   const stages = selectStages(tier, [])
   if (name.endsWith('.spec.ts')) {
     const named = specs.filter((spec) => spec.file === name && spec.title.includes(title))
@@ -53,7 +59,7 @@ function isRun(tier: Stage['tier'], [, name = '', title = '']: RegExpMatchArray)
   }
   return unitFiles
     .filter((path) => path.endsWith(`/${name}`) || path.startsWith(`/${name}/`))
-    .some((path) => tier === 'nightly' || !path.includes('.nightly.'))
+    .some((path) => runsFile(tier, path))
 }
 
 /** The rows of all tables, without their heads. */
@@ -62,15 +68,24 @@ const rows = readFileSync(`${top}test/promises.md`, 'utf8')
   .filter((line) => line.startsWith('|') && !/\| (Tests|---) \|$/.test(line))
   .map((line) => {
     const [, promise = '', tests = ''] = line.split('|')
-    const [inCi = '', atNight = ''] = tests.split('At night:')
-    return { promise: promise.trim(), inCi: [...inCi.matchAll(REFERENCE)], atNight: [...atNight.matchAll(REFERENCE)] }
+    const [byDay = '', atNight = ''] = tests.split('At night:')
+    return { promise: promise.trim(), byDay: [...byDay.matchAll(REFERENCE)], atNight: [...atNight.matchAll(REFERENCE)] }
   })
 
-test('each promise names a test, and CI runs all that are named before "At night:"', () => {
+const isRunByDay = (reference: RegExpMatchArray): boolean => isRun('ci', reference) || isRun('full', reference)
+
+test('each promise names a test, and the gate or the full run has all that are named before "At night:"', () => {
   expect(rows.length).toBeGreaterThan(20)
-  expect(rows.filter(({ inCi }) => inCi.length === 0).map(({ promise }) => promise)).toEqual([])
-  const notRun = rows.flatMap(({ inCi }) => inCi).filter((reference) => !isRun('ci', reference))
+  expect(rows.filter(({ byDay }) => byDay.length === 0).map(({ promise }) => promise)).toEqual([])
+  const notRun = rows.flatMap(({ byDay }) => byDay).filter((reference) => !isRunByDay(reference))
   expect(notRun.map(([text]) => text)).toEqual([])
+})
+
+test('the gate runs a test of each promise about lost data', () => {
+  const aboutData = rows.filter(({ promise }) => promise.endsWith('†'))
+  expect(aboutData.length).toBeGreaterThan(40)
+  const unguarded = aboutData.filter(({ byDay }) => !byDay.some((reference) => isRun('ci', reference)))
+  expect(unguarded.map(({ promise }) => promise)).toEqual([])
 })
 
 test('the nightly run has all tests that are named after "At night:"', () => {
@@ -78,15 +93,21 @@ test('the nightly run has all tests that are named after "At night:"', () => {
   expect(notRun.map(([text]) => text)).toEqual([])
 })
 
-test('a test that is missing, or that runs only at night, does not count for CI', () => {
+test('a test that is missing, or that runs only at night, counts for neither the gate nor the full run', () => {
   const others = '`none.spec.ts` `deaths.spec.ts` `reload.spec.ts` "none" `crowd.nightly.test.ts` `npm run fuzz`'
-  expect([...others.matchAll(REFERENCE)].map((reference) => isRun('ci', reference))).toEqual(Array(5).fill(false))
+  expect([...others.matchAll(REFERENCE)].map(isRunByDay)).toEqual(Array(5).fill(false))
 })
 
-test('CI runs every browser test without the tag @slow, and every story', () => {
-  const stages = selectStages('ci', [])
+test('a test of the full run does not count for the gate', () => {
+  const costly = [...'`tasks-churn.spec.ts` `pool-scenes.slow.test.ts` `npm run test:nemesis`'.matchAll(REFERENCE)]
+  expect(costly.map((reference) => [isRun('ci', reference), isRun('full', reference)])).toEqual(
+    Array(3).fill([false, true]),
+  )
+})
+
+test('each browser test without the tag @slow, and each story, runs either in the gate or in the full run', () => {
   const expected = specs.filter(({ tags }) => !tags.includes('slow') || tags.includes('story'))
   expect(expected.length).toBeGreaterThan(200)
-  const notRun = expected.filter((spec) => !stages.some((stage) => selects(stage, spec)))
-  expect(notRun.map(({ title }) => title)).toEqual([])
+  const runs = (tier: Tier, spec: JSONReportSpec): boolean => selectStages(tier, []).some((one) => selects(one, spec))
+  expect(expected.filter((spec) => runs('ci', spec) === runs('full', spec)).map(({ title }) => title)).toEqual([])
 })

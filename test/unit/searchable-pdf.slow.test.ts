@@ -1,4 +1,5 @@
 // The OCR example's PDF writing, with layers from tesseract.js. Poppler judges the files.
+// @module-tag full
 import { readFileSync } from 'node:fs'
 import { degrees, PDFDocument, PDFName, PDFString } from 'pdf-lib'
 import { expect, test } from 'vitest'

@@ -1,59 +1,71 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { jobsOf } from '../../scripts/stages/jobs.ts'
-import { type Stage, selectStages } from '../../scripts/stages/table.ts'
+import { type Stage, selectStages, type Tier } from '../../scripts/stages/table.ts'
 import { HARNESSES } from '../simulation/harness.ts'
+
+const TIERS: readonly Tier[] = ['ci', 'full', 'nightly']
 
 const names = (...args: Parameters<typeof selectStages>): string[] => selectStages(...args).map(({ name }) => name)
 
-test('CI runs every stage of npm test, and every profile of the simulator', () => {
+const valuesOf = (flag: string, stages: readonly Stage[]): string[] =>
+  stages.flatMap(({ command }) => command.filter((_, index) => command[index - 1] === flag))
+
+test('the gate runs every stage of npm test, and every profile of the simulator', () => {
   expect(names('ci', [])).toEqual(expect.arrayContaining(names('test', [])))
-  const commands = selectStages('ci', []).map(({ command }) => command.join(' '))
-  for (const profile of HARNESSES) expect(commands).toContainEqual(expect.stringContaining(`--profile ${profile} `))
+  expect(new Set(valuesOf('--profile', selectStages('ci', [])))).toEqual(new Set(HARNESSES))
 })
 
-test('no stage that takes all cores runs beside a browser, except at the lowest priority', () => {
+test('each stage of the gate has a budget, and none may bound elapsed time or use a new seed', () => {
+  const isUnfit = ({ budget, lane, hasFreshSeed }: Stage) => budget === undefined || lane === 'alone' || hasFreshSeed
+  expect(selectStages('ci', []).filter(isUnfit)).toEqual([])
+})
+
+test('no stage that takes all cores runs beside a browser', () => {
   const takesAllCores = /^npx (tsc|biome|vitest run --project)/
-  const stages = selectStages('ci', []).filter(({ command }) => takesAllCores.test(command.join(' ')))
-  expect(stages.map(({ name, lane }) => [name, lane])).toEqual([
-    ...['types', 'lint', 'unit', 'unit-slow'].map((name) => [name, 'all-cores']),
-    ['unit-virtual', 'background'],
-  ])
+  const stages = [...selectStages('ci', []), ...selectStages('full', [])]
+  const lanes = stages.filter(({ command }) => takesAllCores.test(command.join(' '))).map(({ lane }) => lane)
+  expect(lanes).toEqual(Array(6).fill('all-cores'))
 })
 
-test('CI runs every project of Vitest but the nightly one, and every shard', () => {
-  const valuesOf = (flag: string, stages: readonly Stage[]): string[] =>
-    stages.flatMap(({ command }) => command.filter((_, index) => command[index - 1] === flag))
+test('the gate runs every project of Vitest but the nightly one, and the full run what its filter leaves', () => {
   const patterns = valuesOf('--project', selectStages('ci', [])).map((one) => new RegExp(`^${one.replace('*', '.*')}$`))
   const config = readFileSync(new URL('../../vitest.config.ts', import.meta.url), 'utf8')
-  const projects = [...config.matchAll(/name: '([\w-]+)'/g)].map(([, name = '']) => name)
+  const projects = [...config.matchAll(/name: '([\w-]+)',\s+include/g)].map(([, name = '']) => name)
   expect(projects.filter((name) => !patterns.some((pattern) => pattern.test(name)))).toEqual(['nightly'])
-  expect(valuesOf('--shard', selectStages('ci', ['browser'])).sort()).toEqual(['1/4', '2/4', '3/4', '4/4'])
+  const filtersOf = (tier: Tier): string[][] =>
+    selectStages(tier, [])
+      .filter(({ command }) => command.includes('--tagsFilter'))
+      .map((stage) => [...valuesOf('--project', [stage]), ...valuesOf('--tagsFilter', [stage])])
+  expect([filtersOf('ci'), filtersOf('full')]).toEqual([[['slow*', '!full']], [['slow*', 'full']]])
 })
 
-test.each(['ci', 'nightly'] as const)('each stage of %s can be repeated alone', (tier) => {
+test('the full run has every shard of the browser tests', () => {
+  expect(valuesOf('--shard', selectStages('full', ['browser'])).sort()).toEqual(['1/4', '2/4', '3/4', '4/4'])
+})
+
+test.each(TIERS)('each stage of %s can be repeated alone', (tier) => {
   for (const name of names(tier, [])) expect(names(tier, [name])).toEqual([name])
 })
 
 test('a prefix selects a group of stages, and an unknown name is refused', () => {
   expect(names('nightly', ['mutants'])).toEqual(['mutants-all', 'mutants-exhaustive'])
-  expect(() => names('test', ['unit', 'mutants'])).toThrow(/no stage mutants\. Choose from: types /)
+  expect(() => names('test', ['unit', 'mutants'])).toThrow(/no stage mutants\. Choose from: unit /)
 })
 
-test.each(['ci', 'nightly'] as const)("the workflow's jobs run each stage of %s once", (tier) => {
+test.each(TIERS)("the workflow's jobs run each stage of %s once", (tier) => {
   const run = jobsOf(tier).flatMap(({ stages }) => names(tier, stages.split(' ')))
   expect(run.sort()).toEqual(names(tier, []).sort())
 })
 
-test('in the workflow, Vitest never starts in the background of a stage that takes all cores', () => {
-  const jobs = jobsOf('ci').map(({ stages }) => selectStages('ci', stages.split(' ')))
-  const waitsForIdleTime = ({ runner, lane }: Stage): boolean => runner === 'vitest' && lane === 'background'
-  const neighbours = jobs.filter((stages) => stages.some(waitsForIdleTime)).flat()
-  expect(new Set(neighbours.map(({ lane }) => lane))).toEqual(new Set(['background']))
+test('.ci/run installs only what the stages of the gate need', () => {
+  const script = readFileSync(new URL('../../.ci/run', import.meta.url), 'utf8')
+  const needs = new Set(selectStages('ci', []).flatMap(({ needs = [] }) => needs))
+  expect(new Set(/^bash \.ci\/install (.*)$/m.exec(script)?.[1]?.split(' '))).toEqual(needs)
 })
 
-test('each job of CI installs only what its stages need', () => {
-  expect(Object.fromEntries(jobsOf('ci').map(({ name, groups }) => [name, groups]))).toEqual({
+test('each job of the full run installs only what its stages need', () => {
+  expect(Object.fromEntries(jobsOf('full').map(({ name, groups }) => [name, groups]))).toEqual({
     unit: 'npm poppler systemd unshare',
     browser: 'npm chromium poppler',
     engines: 'npm chromium firefox network webkit',
@@ -65,7 +77,7 @@ test('each job of CI installs only what its stages need', () => {
 
 test('.ci/install knows every group that a job needs, and installs all of them by default', () => {
   const script = readFileSync(new URL('../../.ci/install', import.meta.url), 'utf8')
-  const needed = new Set([...jobsOf('ci'), ...jobsOf('nightly')].flatMap(({ groups }) => groups.split(' ')))
+  const needed = new Set(TIERS.flatMap(jobsOf).flatMap(({ groups }) => groups.split(' ')))
   const known = [...script.matchAll(/^ +(\w+)\) /gm)].map(([, group]) => group)
   expect(new Set(known)).toEqual(needed)
   expect(new Set(`npm ${/^ALL_GROUPS=\((.*)\)$/m.exec(script)?.[1]}`.split(' '))).toEqual(needed)

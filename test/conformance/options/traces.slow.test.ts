@@ -1,5 +1,6 @@
 // Runs a fixed program for each option and default, and compares what it observes with the files in
 // traces/. See README.md.
+// @module-tag full
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'

@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, it } from 'vitest'
 import { runVirtualModel, runVirtualPhotos } from '../../simulation/virtual-pool/virtual-files.ts'
 

@@ -1,4 +1,5 @@
 // Which browsers send a file that others fetch, on modelled lines in virtual time.
+// @module-tag full
 import { expect, it } from 'vitest'
 import { childrenOf } from '../../../src/client/retrying/nodes.ts'
 import type { FileKeeper, OpenOptions } from '../../../src/files/api.ts'

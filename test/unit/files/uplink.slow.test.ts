@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, it } from 'vitest'
 import { FrameSender, Uplink } from '../../../src/files/uplink.ts'
 import { Assembler } from '../../../src/transport/framing.ts'

@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import { record } from '../../fuzz/corpus.ts'
 import { fuzz } from '../../fuzz/run.ts'

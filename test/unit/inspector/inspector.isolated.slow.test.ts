@@ -1,3 +1,4 @@
+// @module-tag full
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Keeper, KeeperEvents, ReplicaId } from '../../../src/index.ts'
 import { type Inspector, type InspectorOptions, showInspector } from '../../../src/inspector/index.ts'

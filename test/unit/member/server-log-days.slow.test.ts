@@ -1,4 +1,5 @@
 // Ordinary days of a server log, with real replicas, the real server and its LevelDB folder.
+// @module-tag full
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,5 +1,6 @@
 // The reply `stored` of a signaling server says how long its log was idle, so that a visitor can
 // end an abandoned session without waiting for its timeout.
+// @module-tag full
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { abandonedAfter } from '../../../src/base/hold-timeouts.ts'

@@ -1,4 +1,5 @@
 // Keepers with the option `server`: who dispatches their tasks, and what that costs them.
+// @module-tag full
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Keeper } from '../../../src/index.ts'

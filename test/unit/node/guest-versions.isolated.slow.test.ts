@@ -1,5 +1,6 @@
 // Guests and handler modules meet a member of another version, through a real signaling server and
 // real child processes.
+// @module-tag full
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

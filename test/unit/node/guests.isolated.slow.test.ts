@@ -1,4 +1,5 @@
 // Guests in Node, which reach a member through a real signaling server.
+// @module-tag full
 import { expect, onTestFinished, test } from 'vitest'
 import { workFor } from '../../../src/index.ts'
 import { nodeHost, SignalServer } from '../../../src/node/index.ts'

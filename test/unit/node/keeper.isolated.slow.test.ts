@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test, vi } from 'vitest'
 import { Keeper, serveTasks, workFor } from '../../../src/index.ts'
 import { Gateway, nodeHost, WebSocketProxy } from '../../../src/node/index.ts'

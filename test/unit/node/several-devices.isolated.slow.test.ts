@@ -1,5 +1,6 @@
 // Rows of the table "Several devices" in docs/reference/disasters.md that need nothing of a browser.
 // test/browser/several-devices.spec.ts has the others.
+// @module-tag full
 import { randomBytes } from 'node:crypto'
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// @module-tag full
 import { createHmac } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'

@@ -1,4 +1,5 @@
 // How keepers create and find an ensemble through signaling servers, including faulty ones.
+// @module-tag full
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import WebSocket from 'ws'

@@ -98,7 +98,7 @@ test('a slow reader gets all output of a child that has been killed since', asyn
 /** Gives a command a temporary folder of 6 MB, in a mount namespace of its own. */
 const SMALL_TEMP = ['unshare', '-rm', 'sh', '-c', 'mount -t tmpfs -o size=6m tmpfs "$TMPDIR" && exec "$@"', 'sh']
 
-test('finished tasks leave room for the next, and a task without room is passed on', async () => {
+test('finished tasks leave room for the next, and a task without room is passed on', { tags: 'full' }, async () => {
   expect(spawnSync('unshare', ['-rm', 'true']).status, 'Install util-linux, and allow user namespaces.').toBe(0)
   const { queue, links } = await owner()
   const env = { TABKEEPER_LINK: links.member, TMPDIR: folder() }
@@ -129,7 +129,7 @@ test('no program outlives an interrupted run whose handler honours its signal', 
   expect(await (await queue.add('echo', 1)).result()).toBe(1)
 })
 
-test('the files of a batch that times out last until its earlier results are stored', async () => {
+test('the files of a batch that times out last until its earlier results are stored', { tags: 'full' }, async () => {
   const queue = (await device()).queue('q')
   const paths: string[] = []
   await queue.worker({

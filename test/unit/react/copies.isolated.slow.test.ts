@@ -1,3 +1,4 @@
+// @module-tag full
 import { act } from 'react'
 import { expect, test, vi } from 'vitest'
 import { decodeRecord, encodeRecord, FILES, isFileId, recordPath } from '../../../src/files/records.ts'

@@ -1,3 +1,4 @@
+// @module-tag full
 import { act } from 'react'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Batch } from '../../../src/index.ts'

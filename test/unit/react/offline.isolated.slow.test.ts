@@ -1,3 +1,4 @@
+// @module-tag full
 import { act } from 'react'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Keeper } from '../../../src/index.ts'

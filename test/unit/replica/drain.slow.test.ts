@@ -20,7 +20,7 @@ test.each<[string, DrainScene, string]>([
   ['an outage, with prefetch', { ...LARGE, groups: 0, outage: 60_000, prefetches: true }, 'space-prefetched'],
   ['more failing tasks than slots', { ...LARGE, slots: 1, outage: 20_000, stubborn: 5 }, 'space-attempt-failed'],
   ['a quota that comes and goes', { ...LARGE, outage: 45_000, isQuotaFickle: true }, 'space-attempt-failed'],
-])('a full queue drains despite %s', async (_, scene, mark) => {
+])('a full queue drains despite %s', { tags: 'full' }, async (_, scene, mark) => {
   const marks = { 'space-drained': 1, [mark]: expect.any(Number) }
   expect(await new DrainRun(1, scene).live()).toMatchObject({ failure: null, marks })
 })
@@ -42,7 +42,7 @@ test.each<[string, DrainScene]>([
   ['with maxCrashes: 0', { ...LARGE, maxCrashes: 0 }],
   ['in batches', { ...SMALL, groups: 0, inputBytes: 1500, items: 100, outage: 5000 }],
   ['across reloads, under a rate', { ...SMALL, limits: RATE, reloads: 4, outage: 80_000 }],
-])('a queue on a full disk outlasts an outage %s', async (_, scene) => {
+])('a queue on a full disk outlasts an outage %s', { tags: 'full' }, async (_, scene) => {
   const marks = { 'space-drained': 1, 'space-attempt-failed': expect.any(Number) }
   expect(await new DrainRun(1, { outage: 180_000, ...scene }).live()).toMatchObject({ failure: null, marks })
 })
@@ -50,7 +50,7 @@ test.each<[string, DrainScene]>([
 test.each([
   ['stored while a snapshot fits', SMALL, undefined],
   ['held otherwise', LARGE, 2],
-])('failed attempts are %s', async (_, scene, timesHeld) => {
+])('failed attempts are %s', { tags: 'full' }, async (_, scene, timesHeld) => {
   const { failure, marks } = await new DrainRun(1, { ...scene, outage: 60_000, reloads: 2 }).live()
   expect(failure).toBeNull()
   expect(marks['space-held']).toBe(timesHeld)

@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import { link, Tab, threeVoters } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'

@@ -161,7 +161,9 @@ test('if the tab that is inheriting the only vote closes as well, the third one 
 
 const leaving = fc.record({ which: fc.nat(6), after: fc.integer({ min: 3000, max: 6000 }) })
 
-test('pages close one after the other and never come back, and each time those that are left are served again', async () => {
+test('pages close one after the other and never come back, and each time those that are left are served again', {
+  tags: 'full',
+}, async () => {
   await fc.assert(
     fc.property(
       fc.array(leaving, { minLength: 2, maxLength: 6 }),

@@ -140,7 +140,9 @@ const closing = fc.record({
   after: fc.integer({ min: 2500, max: 6000 }),
 })
 
-test('pages and whole browsers are closed one after the other, and the remaining pages never wait for them', async () => {
+test('pages and whole browsers are closed one after the other, and the remaining pages never wait for them', {
+  tags: 'full',
+}, async () => {
   await fc.assert(
     fc.property(
       fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 2, maxLength: 6 }),

@@ -1,4 +1,5 @@
 // Tabs stay open for weeks. These tests show that a replica's memory does not grow in that time.
+// @module-tag full
 import { expect, test } from 'vitest'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { Replica } from '../../../src/replica/replica.ts'

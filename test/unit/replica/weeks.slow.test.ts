@@ -1,4 +1,5 @@
 // Tabs stay open for weeks, and are reloaded often. Their logs must stay small, and open again.
+// @module-tag full
 import { expect, test } from 'vitest'
 import { Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'

@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/errors.ts'
 import { LIMITS } from '../../../src/base/limits.ts'

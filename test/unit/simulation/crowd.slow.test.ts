@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import { isWitness } from '../../../src/base/witness-id.ts'
 import { cases } from '../../fixtures/fast-check.ts'

@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import { exhaust, type SearchOptions } from '../../simulation/exhaustive.ts'
 import type { Bounds } from '../../simulation/small-world.ts'

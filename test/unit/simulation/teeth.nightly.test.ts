@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 
-/** Runs the simulator's command, as CI does. */
+/** Runs the simulator's command, as the stages do. */
 function sim(...args: readonly string[]) {
   const { status, stdout } = spawnSync(process.execPath, ['test/simulation/main.ts', ...args], { encoding: 'utf8' })
   return { status, lines: stdout.trimEnd().split('\n') }

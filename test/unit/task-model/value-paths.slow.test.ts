@@ -1,4 +1,5 @@
 // A value arrives as it was sent on every path, or the call is refused.
+// @module-tag full
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { outlineOf } from '../../../src/task-client/jobs/input-digest.ts'

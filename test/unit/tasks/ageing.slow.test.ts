@@ -40,22 +40,22 @@ async function play(
   }
 }
 
-test('each job is whole or gone, and an endless job stays bounded', async () => {
+test('each job is whole or gone, and an endless job stays bounded', { tags: 'full', timeout: 1_800_000 }, async () => {
   const property = fc.property(visits, fc.constantFrom(0, 10, 30), (after, keep) => play(after, { keep }))
   await fc.assert(property, { numRuns: cases({ ci: 10, nightly: 200 }) })
-}, 1_800_000)
+})
 
 const SMALL_PASTS = Object.keys(PASTS).filter((past) => past !== 'large')
 
 test.each(recordedSince('0.7'))(
   'after %s, each job is whole or gone, and an endless job stays bounded',
+  { tags: 'full', timeout: 1_800_000 },
   async (release) => {
     for (const past of SMALL_PASTS) {
       const property = fc.property(visits, (after) => play(after, { release, past }))
       await fc.assert(property, { numRuns: cases({ ci: 2, nightly: 50 }) })
     }
   },
-  1_800_000,
 )
 
 test.each(recordedSince('0.7'))('after %s, that also holds with the default limits', async (release) => {

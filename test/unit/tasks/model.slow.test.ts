@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import { cases, fc } from '../../fixtures/fast-check.ts'
 import { play } from './model/player.ts'

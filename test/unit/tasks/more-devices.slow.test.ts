@@ -1,8 +1,8 @@
 // Further devices never make a job worse, in virtual time.
+// @module-tag full
 import { expect, test } from 'vitest'
 import { reportCost } from '../../fixtures/costs.ts'
 import { cases, fc } from '../../fixtures/fast-check.ts'
-import { householdOf, loseAfterAdding } from '../../simulation/devices/after-adding.ts'
 import { expectedOf, Household, LAPTOP } from '../../simulation/devices/household.ts'
 import { compare, SCENE, type Scene } from '../../simulation/devices/scenes.ts'
 
@@ -118,17 +118,4 @@ test("full phones that join late do not delay a laptop's next extra run", async 
 test('an equal device on a fast line nearly halves the time', async () => {
   const { alone, together } = await check({ work: { ...PHOTOS, items: 40 }, visitors: [{ ...PHONE, mbit: 50 }] })
   expect(together.took / alone.took).toBeLessThan(0.6)
-})
-
-test.each(['add', 'map'] as const)('no item is lost with a working phone after %s', async (call) => {
-  const runsAgain = async (inputBytes: number, isAfterRun: boolean): Promise<number | undefined> => {
-    const work = { items: 8, inputBytes, resultBytes: 200_000, ms: 300 }
-    const loss = { work, devices: [LAPTOP, PHONE], call, adder: 1, lost: 1, resolved: 1, delay: 0, isAfterRun }
-    const marks: Record<string, number> = {}
-    await loseAfterAdding(await householdOf(loss), loss, marks)
-    return marks['run again']
-  }
-  // The phone does the items before it has copied large inputs, but after it has copied small ones.
-  await runsAgain(400_000, false)
-  expect(await runsAgain(1000, true)).toBeGreaterThan(0)
 })

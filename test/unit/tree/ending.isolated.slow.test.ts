@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/errors.ts'
 import type { SessionId } from '../../../src/base/ids.ts'

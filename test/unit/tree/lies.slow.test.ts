@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, it } from 'vitest'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'

@@ -1,6 +1,7 @@
 // A call takes its arguments as they are when it is made, and a keeper's writes to one thing take
 // effect in the order of their calls. This test makes calls without awaiting them, changes their
 // arguments, ends sessions at random, and compares what is stored with a model.
+// @module-tag full
 import { afterEach, expect, test } from 'vitest'
 import type { Keeper } from '../../../src/index.ts'
 import { TaskQueue } from '../../../src/tasks/task-queue.ts'

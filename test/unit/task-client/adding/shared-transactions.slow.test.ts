@@ -1,5 +1,6 @@
 // Calls in an ordered group share transactions. Generated programs must have the same outcomes and
 // the same order as when each call is awaited, and therefore written alone.
+// @module-tag full
 import { expect, test, vi } from 'vitest'
 import type { AddOptions, AnyTasks } from '../../../../src/task-model/task-types.ts'
 import { TaskQueue } from '../../../../src/tasks/task-queue.ts'

@@ -89,19 +89,23 @@ test.each([
   ['with a server log and the option', { spillResults: true }, true],
   ['with alsoCommit', {}, false],
   ['without batches', { batches: false }, false],
-])('the later results of a large job spill or stay %s, and another page reads them', async (title, options, spills) => {
-  const warn = captureWarnings()
-  if (title.includes('server')) serverLogs.add({ hasRoom: async () => true })
-  const read = async (n: number, context: TaskContext): Promise<unknown> => {
-    if (title.includes('alsoCommit')) context.alsoCommit([{ op: 'create', path: `/row-${n}` }])
-    await sleep(400)
-    return resultOf(n)
-  }
-  await tabs.until(here.queue.worker({ read }, { slots: 32 }))
-  const job = await tabs.until(here.queue.map('read', numbers(ITEMS), { ...options, id: 'j' }))
-  expect(await tabs.until(job.result())).toEqual(numbers(ITEMS).map(resultOf))
-  expect(tabs.server.server.status().dataBytes < 17e6).toBe(spills)
-  expect(String(warn.mock.calls).includes('spillResults')).toBe(title === 'with a server log')
-  const found = await tabs.until((await tabs.page()).queue.job('j'))
-  expect(await tabs.until(found?.result() ?? Promise.reject())).toEqual(numbers(ITEMS).map(resultOf))
-})
+])(
+  'the later results of a large job spill or stay %s, and another page reads them',
+  { tags: 'full' },
+  async (title, options, spills) => {
+    const warn = captureWarnings()
+    if (title.includes('server')) serverLogs.add({ hasRoom: async () => true })
+    const read = async (n: number, context: TaskContext): Promise<unknown> => {
+      if (title.includes('alsoCommit')) context.alsoCommit([{ op: 'create', path: `/row-${n}` }])
+      await sleep(400)
+      return resultOf(n)
+    }
+    await tabs.until(here.queue.worker({ read }, { slots: 32 }))
+    const job = await tabs.until(here.queue.map('read', numbers(ITEMS), { ...options, id: 'j' }))
+    expect(await tabs.until(job.result())).toEqual(numbers(ITEMS).map(resultOf))
+    expect(tabs.server.server.status().dataBytes < 17e6).toBe(spills)
+    expect(String(warn.mock.calls).includes('spillResults')).toBe(title === 'with a server log')
+    const found = await tabs.until((await tabs.page()).queue.job('j'))
+    expect(await tabs.until(found?.result() ?? Promise.reject())).toEqual(numbers(ITEMS).map(resultOf))
+  },
+)

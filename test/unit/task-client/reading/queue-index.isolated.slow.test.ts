@@ -1,3 +1,4 @@
+// @module-tag full
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../../src/base/errors.ts'
 import { sleep } from '../../../../src/recipes/deadline.ts'

@@ -75,7 +75,7 @@ async function stage(options: ServeGuestsOptions = {}) {
 
 const ACTIONS = ['create', 'revoke', 'sleep', 'join', 'suspend', 'deafen', 'cut', 'resume', 'wait'] as const
 
-test('no guest receives an input that was added after its link had ended', async () => {
+test('no guest receives an input that was added after its link had ended', { tags: 'full' }, async () => {
   const step = fc.tuple(fc.constantFrom(...ACTIONS), fc.nat(5), fc.constantFrom('task', 'job', 'nothing'))
   let received = 0
   const property = fc.property(fc.array(step, { minLength: 6, maxLength: 14 }), async (steps) => {

@@ -216,6 +216,7 @@ const INCIDENTS: Readonly<Record<string, Partial<Plan>>> = {
 const numRuns = cases({ ci: 20, nightly: 300 })
 
 test('exactly the bad items fail, at a cost that the incidents bound', {
+  tags: 'full',
   timeout: Math.max(1_800_000, numRuns * 30_000),
 }, () => {
   const examples = Object.values(INCIDENTS).map((incident): [Plan] => [{ ...SOUND, ...incident }])

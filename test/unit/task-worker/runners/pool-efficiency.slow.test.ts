@@ -1,4 +1,5 @@
 // Runs the rows of the pool benchmark in virtual time.
+// @module-tag full
 import { setMaxListeners } from 'node:events'
 import { cases } from '../../../fixtures/fast-check.ts'
 import { testFigures } from '../../../fixtures/figures.ts'

@@ -1,11 +1,12 @@
-// Runs the jobs with files of the pool benchmark in virtual time. CI runs a third of the items, and
-// the nightly run all of them.
+// Runs the jobs with files of the pool benchmark in virtual time. The full run has a third of the
+// items, and the nightly run all of them.
+// @module-tag full
 import { cases } from '../../../fixtures/fast-check.ts'
 import { testFigures } from '../../../fixtures/figures.ts'
 import { SCENES } from '../../../simulation/virtual-pool/scene-rows.ts'
 import { runScene } from '../../../simulation/virtual-pool/virtual-scene.ts'
 
-/** The time as a multiple of the limit. The first transfer and the last item weigh more in CI. */
+/** The time as a multiple of the limit. The first transfer and the last item weigh more by day. */
 const RECORDED: Readonly<Record<string, { ci: number; nightly: number }>> = {
   equal2: { ci: 1.13, nightly: 1.04 },
   busy2: { ci: 1.28, nightly: 1.13 },

@@ -1,3 +1,4 @@
+// @module-tag full
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Clock } from '../../../src/client/clock.ts'
 import type { SessionHost } from '../../../src/client/hold-deadline.ts'

@@ -1,4 +1,5 @@
 // What a call costs in a long queue, in requests and listed children, and that it stays right there.
+// @module-tag full
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { textOrEmpty } from '../../../src/base/bytes.ts'
 import { Counter } from '../../../src/recipes/counter.ts'
