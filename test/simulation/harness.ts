@@ -1,3 +1,4 @@
+import { serverLogs } from '../../src/base/server-logs.ts'
 import { RestoredRun } from './restored/run.ts'
 import { live } from './run.ts'
 import { TakeoverRun } from './takeover/run.ts'
@@ -52,6 +53,8 @@ export interface Outcome {
 }
 
 export async function play(harness: Harness, seed: number): Promise<Outcome> {
+  // The pages of earlier seeds never close, and this seed's task workers must not wait for them.
+  serverLogs.clear()
   if (harness === 'walk') return { ...walkOnce(seed), virtualMs: 0 }
   if (isTaskHarness(harness)) {
     const { failure, virtualMs, marks } = await TASK_RUNS[harness](seed)
