@@ -159,7 +159,7 @@ const FULL: Readonly<Record<string, Work>> = {
   'webkit-blobs': inWebKit(npm('test:webkit', '--dead-blobs', '--closes')),
   'nemesis-pgbouncer': onPostgres(nemesis(15, '--store', 'pgbouncer', '--only', 'crash the database,kill one process')),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
-  'fresh-properties': fresh(vitest(...QUEUE_PROPERTIES)),
+  'fresh-properties': fresh(onAllCores(vitest(...QUEUE_PROPERTIES))),
   devices: alone(devices('homes')),
   day: alone(inWholeBrowser(npm('test:day', '--actions', '16', '--session-timeout', '20000'))),
   'day-stopped': alone(inWholeBrowser(npm('test:day', '--stop', '--vote', 'tabs', '--actions', '8'))),
@@ -188,8 +188,7 @@ const FULL: Readonly<Record<string, Work>> = {
   'sim-secret': seeds('secret', '4-10'),
   'sim-pauses': sim('--profile', 'pauses', '--seeds', '1-30', '--require', PAUSE_MARKS.join(',')),
   'sim-walk': seeds('walk', '201-4000'),
-  // It ends by the clock, so in idle time it could play hardly any seeds.
-  'fresh-sim': fresh(alone(sim('--soak', '--minutes', '3', '--dir', 'out/soak'))),
+  'fresh-sim': fresh(sim('--soak', '--portions', '1', '--dir', 'out/soak')),
 }
 
 const NIGHTLY: Readonly<Record<string, Work>> = {

@@ -4,7 +4,7 @@
 //   --walk [--seeds A-B] [--minutes M] [--jobs N] [--stop] [--mutation NAME]
 //   [--profile NAME | --walk] --trace SEED [--only FAULT,…] [--shape JSON]
 //   [--profile NAME | --walk] --shrink SEED
-//   --soak | --nightly [--minutes M] [--jobs N] [--from SEED] [--dir DIR]
+//   --soak | --nightly [--minutes M] [--portions N] [--jobs N] [--from SEED] [--dir DIR]
 //   --exhaustive [--crashes N] [--leads N] [--follows N] [--transactions N] [--step-downs N]
 //     [--resets N]
 //   --scenario NAME
@@ -22,7 +22,7 @@ import { soak } from './soak.ts'
 
 const OPTIONS = [
   ...['profile', 'walk', 'seeds', 'minutes', 'jobs', 'stop', 'mutation', 'trace', 'only', 'shape', 'shrink'],
-  ...['require', 'soak', 'nightly', 'from', 'dir', 'scenario', 'coverage', 'mutations'],
+  ...['require', 'soak', 'nightly', 'portions', 'from', 'dir', 'scenario', 'coverage', 'mutations'],
   ...['exhaustive', 'crashes', 'leads', 'follows', 'transactions', 'step-downs', 'resets'],
 ]
 const line = new CommandLine(process.argv.slice(2), OPTIONS)
@@ -38,6 +38,7 @@ async function run(): Promise<number> {
   if (line.has('soak') || line.has('nightly')) {
     return soak({
       minutes: line.number('minutes', line.has('soak') ? 120 : 20),
+      portions: line.number('portions', Number.POSITIVE_INFINITY),
       marksMatter: line.has('nightly'),
       jobs: line.number('jobs', 2),
       from: line.value('from') === undefined ? undefined : line.number('from', 1),

@@ -9,6 +9,8 @@ import { add, marksOf, NOTHING, ratesOf, seedsOf, type Tally } from './tally.ts'
 
 export interface SoakOptions {
   readonly minutes: number
+  /** The most portions of each harness. If these end first, the first seed decides what is played. */
+  readonly portions: number
   readonly jobs: number
   /** The first seed; if undefined, the commit decides. */
   readonly from: number | undefined
@@ -62,7 +64,7 @@ const SHARE: Record<Harness, number> = {
 }
 
 /** Plays all harnesses in turn for a long time. Returns the exit code. */
-export async function soak({ minutes, jobs, from, dir, marksMatter }: SoakOptions): Promise<number> {
+export async function soak({ minutes, portions, jobs, from, dir, marksMatter }: SoakOptions): Promise<number> {
   mkdirSync(dir, { recursive: true })
   const log = join(dir, 'soak.log')
   const say = (line: string): void => {
@@ -71,7 +73,7 @@ export async function soak({ minutes, jobs, from, dir, marksMatter }: SoakOption
   }
   const first = from ?? firstSeed()
   const version = commit()
-  say(`soak of ${minutes} minutes on ${jobs} cores, commit ${version}, seeds from ${first}`)
+  say(`soak of at most ${minutes} minutes on ${jobs} cores, commit ${version}, seeds from ${first}`)
   const tallies = new Map<Harness, Tally>(HARNESSES.map((harness) => [harness, NOTHING]))
   const next = new Map<Harness, number>(HARNESSES.map((harness) => [harness, first]))
   const given = new Map<Harness, number>(HARNESSES.map((harness) => [harness, 0]))
@@ -93,11 +95,12 @@ export async function soak({ minutes, jobs, from, dir, marksMatter }: SoakOption
   await playAll(
     jobs,
     () => {
-      if (passedMinutes() >= minutes) return null
+      const open = HARNESSES.filter((harness) => (next.get(harness) ?? first) < first + portions * PORTION[harness])
+      if (passedMinutes() >= minutes || open.length === 0) return null
       // The harness that is furthest below its share. Portions count from their start.
       const spent = (harness: Harness): number =>
         (tallyFor(harness).ms + (given.get(harness) ?? 0) * averageMs(harness, tallyFor(harness))) / SHARE[harness]
-      const harness = HARNESSES.reduce((a, b) => (spent(b) < spent(a) ? b : a))
+      const harness = open.reduce((a, b) => (spent(b) < spent(a) ? b : a))
       const seed = next.get(harness) ?? first
       next.set(harness, seed + PORTION[harness])
       given.set(harness, (given.get(harness) ?? 0) + PORTION[harness])
