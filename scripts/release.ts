@@ -9,10 +9,14 @@ import { VERSION } from '../src/base/build.ts'
 import { RECORDINGS } from '../test/fixtures/recordings.ts'
 import { unlinkMissing } from './packed-documents.ts'
 import { setToRecord, VERSION_FILE } from './release-rule.ts'
+import { RECORD } from './stages/full-run.ts'
 
 const top = fileURLToPath(new URL('..', import.meta.url))
 const run = (program: string, args: readonly string[], cwd = top): string =>
   execFileSync(program, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] }).trim()
+
+/** The record of the full run survives a failed attempt, so that the next one continues that run. */
+const WITHOUT_RECORD = ['.', `:!${RECORD}`]
 
 function refuse(why: string): never {
   console.error(`release: ${why}`)
@@ -31,8 +35,8 @@ function record(name: string): void {
     const script = `scripts/record/${part}.ts`
     if (spawnSync(process.execPath, [script, name], { cwd: top, stdio: 'inherit' }).status === 0) continue
     rmSync(join(RECORDINGS, name), { recursive: true, force: true })
-    run('git', ['checkout', '--', '.'])
-    refuse(`${script} has failed, and nothing was changed.`)
+    run('git', ['checkout', '--', ...WITHOUT_RECORD])
+    refuse(`${script} has failed, and no release was made.`)
   }
   writeFileSync(join(RECORDINGS, name, VERSION_FILE), `${VERSION}\n`)
   run('git', ['add', RECORDINGS])
@@ -41,7 +45,8 @@ function record(name: string): void {
 const [version = '', ...rest] = process.argv.slice(2).filter((word) => word !== '--skip-tests')
 if (!/^\d+\.\d+\.\d+(-[\da-z.-]+)?$/i.test(version) || rest.length > 0)
   refuse('give one version, as in `npm run release -- 1.2.3`.')
-if (run('git', ['status', '--porcelain']) !== '') refuse('commit or remove your changes first.')
+if (run('git', ['status', '--porcelain', '--', ...WITHOUT_RECORD]) !== '')
+  refuse('commit or remove your changes first.')
 let newSet: string | null
 try {
   newSet = setToRecord(version, VERSION, RECORDINGS)
@@ -53,7 +58,7 @@ if (!process.argv.includes('--skip-tests')) {
   console.log('Running all tests, which takes hours. If this commit has passed them, add --skip-tests.')
   for (const script of ['test:ci', 'test:full', 'test:nightly'])
     if (spawnSync('npm', ['run', '--silent', script], { cwd: top, stdio: 'inherit' }).status !== 0)
-      refuse(`npm run ${script} has failed, and nothing was changed.`)
+      refuse(`npm run ${script} has failed, and no release was made.`)
 }
 
 console.log(`Setting the version to ${version}.`)

@@ -29,7 +29,9 @@ export function measureCpuTime(root: number): () => number | null {
   let endedTicks = 0
   let previous = new Set<string>()
   const sample = (): void => {
-    const present = new Set(readdirSync('/proc').filter((name) => /^\d/.test(name)))
+    const pids = readdirSync('/proc').filter((name) => /^\d/.test(name))
+    // In this order a new parent comes before its children, unless the ids have wrapped around.
+    const present = new Set(pids.sort((a, b) => Number(a) - Number(b)))
     for (const pid of present) {
       if (previous.has(pid) && !running.has(pid)) continue
       const found = readProcess(pid)

@@ -2,7 +2,7 @@
 // so that a run can continue in another clone.
 import { execFileSync } from 'node:child_process'
 import { hash, randomInt } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import type { Stage } from './table.ts'
 
 export const RECORD = 'test/full-run.json'
@@ -22,7 +22,7 @@ type Files = ReadonlyMap<string, string>
 
 const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8' })
 
-/** Of a document only the code blocks count, which tests run. So its prose can change freely. */
+/** Of a document only the fenced code blocks count, so that an edit of prose costs no full run. */
 const contentOf = (path: string): string | Buffer | undefined =>
   path.endsWith('.md')
     ? readFileSync(path, 'utf8')
@@ -35,7 +35,9 @@ function readFiles(): Files {
   const paths = git('ls-files', '-z', '--cached', '--others', '--exclude-standard').split('\0').sort()
   const files = new Map<string, string>()
   for (const path of paths) {
-    const isInput = existsSync(path) && path !== RECORD && !/^(\.|scripts\/stages\/)/.test(path)
+    // Git also lists deleted files, and links to folders.
+    const isFile = statSync(path, { throwIfNoEntry: false })?.isFile()
+    const isInput = isFile && path !== RECORD && !/^(\.|scripts\/stages\/)/.test(path)
     const content = isInput ? contentOf(path) : undefined
     if (content !== undefined) files.set(path, hash('sha256', content))
   }
@@ -53,10 +55,11 @@ const readRecord = (): Record<string, Entry> => (existsSync(RECORD) ? JSON.parse
 
 function save(name: string, entry: Entry): void {
   const entries = Object.entries({ ...readRecord(), [name]: entry })
-  // Each stage has one line, so that Git can merge records, and the rename survives an interruption.
+  // Each stage has one line, which keeps diffs short.
   const lines = entries.map(([stage, one]) => `  "${stage}": ${JSON.stringify(one)}`).sort()
   mkdirSync('out', { recursive: true })
   writeFileSync('out/full-run.json', `{\n${lines.join(',\n')}\n}\n`)
+  // The rename leaves a whole record even if the run is interrupted.
   renameSync('out/full-run.json', RECORD)
 }
 

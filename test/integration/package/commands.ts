@@ -118,7 +118,7 @@ async function inAClone(start: string, folder: string): Promise<void> {
 function commandsOfReadme(): { readonly install: string; readonly start: string } {
   const [readme = ''] = blocksOf(TEST, 'README.md', 1)
   const [install = '', start = '', test = '', ...others] = readme.split('\n').filter((line) => line !== '')
-  // The third line is what runs this test, too.
+  // The gate runs the third line.
   if (!test.startsWith('npm test ') || others.length > 0)
     throw new Error(`The README has commands that ${TEST} does not run.`)
   return { install, start }

@@ -15,7 +15,7 @@ export interface App {
 export interface Setup {
   readonly name: string
   readonly packages: readonly string[]
-  /** Takes less than half a minute: part of `npm test`. */
+  /** Takes less than half a minute: part of the gate. */
   readonly quick?: true
   /** npm if left out. */
   readonly manager?: Manager
