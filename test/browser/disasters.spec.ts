@@ -37,7 +37,9 @@ test.describe('severe failures in one browser', () => {
   })
   test.afterEach(() => puppets.end())
 
-  test('the browser is killed amid writes; one tab reopened has every acknowledged write, and writes', async () => {
+  test('the browser is killed amid writes; one tab reopened has every acknowledged write, and writes', {
+    tag: '@gate',
+  }, async () => {
     const tabs = await threeVoters(puppets, 'killed')
     const writer = tabs[1]
     // The page reports each write to this process at once, so that the last acknowledged one is

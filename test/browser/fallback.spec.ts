@@ -103,8 +103,8 @@ async function expectAllToWork(owner: Page, visitor: Page): Promise<void> {
 
 /** The full run tries each quick fault at one side, and the nightly run the other combinations. */
 function tagOf(fault: string, side: string): string {
-  const sideInCi = Object.keys(FAULTS).indexOf(fault) % 2 === 0 ? 'dials' : 'is dialed'
-  return fault === 'hangs' || side !== sideInCi ? ' @slow' : ''
+  const sideInFullRun = Object.keys(FAULTS).indexOf(fault) % 2 === 0 ? 'dials' : 'is dialed'
+  return fault === 'hangs' || side !== sideInFullRun ? ' @slow' : ''
 }
 
 for (const side of ['dials', 'is dialed']) {

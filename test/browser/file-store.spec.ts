@@ -62,7 +62,9 @@ test('they also share files that are too large to be copied for a reader @slow',
   await exchange((await profile.tabs(1))[0] as Page, [68_000_000])
 })
 
-test('on a full disk, a service worker reads, counts and deletes the files of every release', async ({ profile }) => {
+test('on a full disk, a service worker reads, counts and deletes the files of every release', { tag: '@gate' }, async ({
+  profile,
+}) => {
   const [page] = (await profile.tabs(1)) as [Page]
   for (const release of recordedSince('0.3')) await restoreFiles(page, release, 'without-opfs')
   for (const release of recordedSince('0.4')) await restoreFiles(page, release, 'unfinished-job')

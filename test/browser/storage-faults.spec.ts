@@ -14,6 +14,7 @@ const loadFaults = (page: Page) =>
 for (const { which, stride, isPrivate, where } of [
   { which: 'each', stride: 1, isPrivate: false, where: 'IndexedDB beside a folder' },
   { which: 'every third', stride: 3, isPrivate: true, where: 'IndexedDB' },
+  { which: 'every eighth', stride: 8, isPrivate: false, where: 'IndexedDB beside a folder @gate' },
   { which: 'each', stride: 1, isPrivate: true, where: 'IndexedDB @slow' },
 ])
   test(`a job survives the abort of ${which} transaction in turn, with its files in ${where}`, async ({ tabs }) => {

@@ -81,10 +81,23 @@ test('each promise names a test, and the gate or the full run has all that are n
   expect(notRun.map(([text]) => text)).toEqual([])
 })
 
+/** True if the gate runs the test with the reference's title, or else the whole of its file. */
+function isGuard(reference: RegExpMatchArray): boolean {
+  const [, name = '', title] = reference
+  if (!isRun('ci', reference)) return false
+  if (name.startsWith('npm run ')) return true
+  if (name.endsWith('.spec.ts')) return title !== undefined || !isRun('full', reference)
+  // A folder does not count, because it says nothing about which test guards the promise.
+  const path = unitFiles.find((one) => one.endsWith(`/${name}`))
+  if (path === undefined) return false
+  const text = readFileSync(top + path, 'utf8')
+  return title === undefined ? !/tags: .*'full'/.test(text) : text.includes(title)
+}
+
 test('the gate runs a test of each promise about lost data', () => {
   const aboutData = rows.filter(({ promise }) => promise.endsWith('†'))
   expect(aboutData.length).toBeGreaterThan(40)
-  const unguarded = aboutData.filter(({ byDay }) => !byDay.some((reference) => isRun('ci', reference)))
+  const unguarded = aboutData.filter(({ byDay }) => !byDay.some(isGuard))
   expect(unguarded.map(({ promise }) => promise)).toEqual([])
 })
 
@@ -103,6 +116,11 @@ test('a test of the full run does not count for the gate', () => {
   expect(costly.map((reference) => [isRun('ci', reference), isRun('full', reference)])).toEqual(
     Array(3).fill([false, true]),
   )
+})
+
+test('a folder, or a file that the gate runs only in part, guards no promise about lost data', () => {
+  const vague = [...'`test/unit/replica` `drain.slow.test.ts` `disasters.spec.ts`'.matchAll(REFERENCE)]
+  expect(vague.map((reference) => [isRun('ci', reference), isGuard(reference)])).toEqual(Array(3).fill([true, false]))
 })
 
 test('each browser test without the tag @slow, and each story, runs either in the gate or in the full run', () => {

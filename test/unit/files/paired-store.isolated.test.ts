@@ -86,7 +86,7 @@ it.each(['its writer', 'another tab'])("%s removes a file's second copy once its
   expect(await idsOf(database)).toEqual(['a'])
   await vi.advanceTimersByTimeAsync(1)
   vi.useRealTimers()
-  await expect.poll(() => idsOf(database), { timeout: 20_000 }).toEqual([])
+  await expect.poll(() => idsOf(database)).toEqual([])
   expect((await store.find('a'))?.size).toBe(10)
 })
 

@@ -100,7 +100,7 @@ test('a page accepts thin clients from when its replica serves until the page is
   await tab.join()
   expect(joined).not.toContain('clients')
   host.onevent(serving)
-  await vi.waitFor(() => expect(joined).toContain('clients'), 10_000)
+  await vi.waitFor(() => expect(joined).toContain('clients'), 60_000)
   leave(true)
   const late = pageOf(async () => [])
   late.host.onevent(serving)

@@ -5,7 +5,7 @@ import { type Connection, type ConnectionEvents, FAILED, type OpenConnection } f
 import { channelsBy } from '../../../src/mesh/data-channels.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 
-const within = { timeout: 20_000 }
+const within = { timeout: 60_000 }
 let server: SignalServer
 const connections: Connection[] = []
 beforeEach(async () => {

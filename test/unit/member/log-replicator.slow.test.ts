@@ -125,7 +125,7 @@ describe('the log of an ensemble at a signaling server', () => {
         } else await ticking(one, isAlone)()
         return reads.taken.splice(0)
       }
-      await expect.poll(taken, { timeout: 10_000, interval: 10 }).toEqual(['1'])
+      await expect.poll(taken, { interval: 10 }).toEqual(['1'])
       one.close()
     }
   })

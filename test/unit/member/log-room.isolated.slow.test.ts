@@ -30,11 +30,11 @@ test.each([
     await server.close()
     await rm(keep, { recursive: true, force: true })
   })
-  await expect.poll(() => serverLogs.size, { timeout: 40_000 }).toBe(1)
+  await expect.poll(() => serverLogs.size).toBe(1)
   const paths = Array.from({ length: count }, (_, n) => `/n${n}`)
   for (const path of paths) await device.client.create(path, new Uint8Array(500_000))
   // No worker has asked yet, but the leader knows the quota from its own connection.
-  await expect.poll(() => device.tab.replica.fullness(), { timeout: 40_000 }).toBeGreaterThan(share)
+  await expect.poll(() => device.tab.replica.fullness()).toBeGreaterThan(share)
   expect(device.tab.replica.fullness()).toBeLessThan(1.2 * share)
   expect(await hasRoom()).toEqual([share < 1 / 3])
   for (const path of paths) await device.client.delete(path)

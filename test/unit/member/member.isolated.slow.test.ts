@@ -77,14 +77,14 @@ test('a member uses its first link for introductions, and passes on which member
       joint: false,
     })
   expect(setVoters.mock.calls).toEqual([[voters], [voters]])
-  for (const { reached } of both) await expect.poll(() => reached.mock.calls.length, { timeout: 20_000 }).toBe(1)
+  for (const { reached } of both) await expect.poll(() => reached.mock.calls.length).toBe(1)
 })
 
 test('there is one notice of another ensemble of this name, however often it announces itself', async () => {
   const { notices } = await join(1)
   const other = await join(2, 'b'.repeat(32) as EnsembleId)
   const mismatches = () => notices.filter((text) => text.startsWith('EnsembleMismatch')).length
-  await expect.poll(mismatches, { timeout: 20_000 }).toBe(1)
+  await expect.poll(mismatches).toBe(1)
   // It announces itself again.
   for (let i = 0; i < 3; i++) other.setup.signaling.onreach?.()
   await new Promise((resolve) => setTimeout(resolve, 500))
@@ -93,9 +93,9 @@ test('there is one notice of another ensemble of this name, however often it ann
 
 test('a replica learns that another one has shut down, so that its vote need not wait for a reload', async () => {
   const [{ replica }, { member, reached }] = await Promise.all([join(1), join(2)])
-  await expect.poll(() => reached.mock.calls.length, { timeout: 20_000 }).toBe(1)
+  await expect.poll(() => reached.mock.calls.length).toBe(1)
   await member.leave()
-  await expect.poll(() => vi.mocked(replica.peerGone).mock.calls, { timeout: 20_000 }).toContainEqual([2, 'closed'])
+  await expect.poll(() => vi.mocked(replica.peerGone).mock.calls).toContainEqual([2, 'closed'])
 })
 
 test('a notice reports that a broken connection is restored', async () => {
@@ -111,7 +111,7 @@ test('a notice reports that a broken connection is restored', async () => {
   const [{ notices }] = await Promise.all([join(1, OURS, failsOnce), join(2)])
   const about = () => notices.filter((text) => text.includes('connection to replica 2'))
   await expect
-    .poll(about, { timeout: 30_000 })
+    .poll(about)
     .toEqual([
       'LinkFailed: The connection to replica 2 ended: WebRTC failed (Connection failed.), and no signaling server here carries links',
       'Over: The connection to replica 2 is there again.',
@@ -127,9 +127,9 @@ test('a notice reports that a broken connection is no longer needed once its mem
   }
   const [{ notices }, { member }] = await Promise.all([join(1, OURS, fails), join(2)])
   const last = () => notices.findLast((text) => text.includes('connection to replica 2'))
-  await expect.poll(last, { timeout: 30_000 }).toMatch(/^LinkFailed: /)
+  await expect.poll(last).toMatch(/^LinkFailed: /)
   await member.leave()
-  await expect.poll(last, { timeout: 30_000 }).toBe('Over: The connection to replica 2 is not needed any more.')
+  await expect.poll(last).toBe('Over: The connection to replica 2 is not needed any more.')
 })
 
 test('a member checks its sockets once after a gap in its ticks', async () => {

@@ -194,14 +194,14 @@ describe('an encrypted log at a signaling server', () => {
       'end of whole',
       'end of more',
     ])
-  }, 30_000)
+  })
 
   test('closes a connection that asks for blocks and does not read them', async () => {
     await (await open()).append(record('x'.repeat(1_000_000), true))
     const { socket } = await connect()
     socket.pause()
     for (let request = 0; request < 50; request++) socket.send(new Uint8Array(9))
-    await expect.poll(() => server.health.cut, { timeout: 5000 }).toBe(1)
+    await expect.poll(() => server.health.cut).toBe(1)
     socket.terminate()
   })
 

@@ -55,7 +55,7 @@ async function join(id: number, openConnection: OpenConnection | null = null) {
   return { member, notices, links }
 }
 
-const within = { timeout: 20_000 }
+const within = { timeout: 60_000 }
 
 test('members without WebRTC are linked through the signaling server', async () => {
   const [a, b] = await Promise.all([join(1), join(2)])

@@ -50,9 +50,7 @@ async function backUp(): Promise<string> {
 }
 
 const voteIsThere = (device: KeptDevice) =>
-  expect
-    .poll(() => device.voters.map((id) => isWitness(ENSEMBLE, id)), { interval: 20, timeout: 15_000 })
-    .toEqual([true])
+  expect.poll(() => device.voters.map((id) => isWitness(ENSEMBLE, id)), { interval: 20 }).toEqual([true])
 
 /** Writes, however long it takes. Returns for how many milliseconds. */
 async function write(device: KeptDevice, path: string): Promise<number> {
@@ -170,7 +168,7 @@ describe('the vote at a signaling server', () => {
     ann.moves = true
     await voteIsThere(ann)
     await restore(null)
-    await expect.poll(() => ann.tab.notices, { timeout: 15_000 }).toContain('lost')
+    await expect.poll(() => ann.tab.notices).toContain('lost')
     expect(server.health.kept).toEqual({ ensembles: 0, bytes: 0 })
   }, 60_000)
 })

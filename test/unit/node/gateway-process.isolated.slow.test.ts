@@ -1,4 +1,3 @@
-// @module-tag full
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -44,7 +43,7 @@ test('a gateway that leads an ensemble of pages ends promptly on SIGTERM', async
   if (RUNS_ALONE) expect(performance.now() - asked).toBeLessThan(15_000)
 })
 
-test('a gateway survives a signaling server that is unreachable, restarts or ends', async () => {
+test('a gateway survives a signaling server that is unreachable, restarts or ends', { tags: 'full' }, async () => {
   const { port } = signal.address
   await signal.close()
   gateway = new GatewayProcess([...ensemble(), '--create', 'always'], SECRET)
@@ -80,7 +79,7 @@ test('a gateway that waits for members ends without an error on SIGTERM', async 
   expect(gateway.output).not.toContain('Aborted')
 })
 
-test('gateways without WebRTC are linked through the signaling server', async () => {
+test('gateways without WebRTC are linked through the signaling server', { tags: 'full' }, async () => {
   const env = { ...SECRET, ...WITHOUT_WEBRTC }
   const founder = new GatewayProcess(
     ['--data', join(data, 'founder'), ...ensemble().slice(2), '--create', 'always'],
@@ -105,7 +104,9 @@ test('gateways without WebRTC are linked through the signaling server', async ()
   }
 })
 
-test('gateways can use a secret that consists of bytes, by the command and by the library', async () => {
+test('gateways can use a secret that consists of bytes, by the command and by the library', {
+  tags: 'full',
+}, async () => {
   const secret = randomBytes(32)
   const founder = await Gateway.start({
     listen: HERE,

@@ -339,22 +339,18 @@ describe('a signaling server', () => {
   test.each([
     [[], /For 30 s no page may create.*--first-start.*--data DIR/s],
     [['--first-start'], /introducing pages at [^ ]*$/],
-  ])(
-    'started by the command with %j reports whether pages may create ensembles',
-    async (args, expected) => {
-      const command = [...CLI, 'signal', '--listen', `${HOST}:0`, ...args]
-      const env = { ...process.env, TABKEEPER_CHROMIUM: undefined }
-      const child = spawn(process.execPath, command, { env, stdio: ['ignore', 'pipe', 'pipe'] })
-      ends.push(() => child.kill())
-      let output = ''
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (chunk) => {
-          output += chunk
-        })
-      await expect.poll(() => output).toMatch(expected)
-    },
-    30_000,
-  )
+  ])('started by the command with %j reports whether pages may create ensembles', async (args, expected) => {
+    const command = [...CLI, 'signal', '--listen', `${HOST}:0`, ...args]
+    const env = { ...process.env, TABKEEPER_CHROMIUM: undefined }
+    const child = spawn(process.execPath, command, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+    ends.push(() => child.kill())
+    let output = ''
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (chunk) => {
+        output += chunk
+      })
+    await expect.poll(() => output).toMatch(expected)
+  })
 
   test('is refused by the command with an error that names the wrong argument', async () => {
     for (const [args, path] of [

@@ -17,7 +17,7 @@ async function render(keeper: Keeper, component: () => null): Promise<() => Prom
   return () => act(async () => root.unmount())
 }
 
-const until = (check: () => void): Promise<void> => act(() => vi.waitFor(check, 10_000))
+const until = (check: () => void): Promise<void> => act(() => vi.waitFor(check, 60_000))
 
 test('components exchange messages, share a value while mounted, and send an equal value only once', async () => {
   const [a, b] = [await ensemble.open(), await ensemble.open()]

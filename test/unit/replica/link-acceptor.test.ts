@@ -85,7 +85,7 @@ describe('a link acceptor', () => {
     expect(one.events.flatMap((event) => (event.kind === 'linkClosed' ? event.attempt : []))).toEqual([5, 6])
     // The replica got the new link only after the old one had closed.
     expect(opened).toEqual([1])
-    await expect.poll(() => one.roundTrips[0], { timeout: 10_000 }).toBeTypeOf('number')
+    await expect.poll(() => one.roundTrips[0]).toBeTypeOf('number')
   })
 
   it('gives up at its deadline when the other side connects and sends nothing', async () => {

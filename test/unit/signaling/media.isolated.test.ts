@@ -52,7 +52,7 @@ test('a listener or a medium that throws once loses one signal, and no more', as
   const say = async (kind: 'announce' | 'seek'): Promise<void> => {
     const before = heard.length + uncaught.length
     a?.send({ kind, ensemble, from: ann, incarnation: 1 } as Signal)
-    await expect.poll(() => heard.length + uncaught.length, { timeout: 10_000 }).toBeGreaterThan(before)
+    await expect.poll(() => heard.length + uncaught.length).toBeGreaterThan(before)
   }
   await say('announce')
   await say('seek')

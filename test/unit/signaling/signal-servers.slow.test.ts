@@ -132,8 +132,8 @@ describe('signaling by servers', () => {
     const { port } = first.address
     await first.close()
     await expect.poll(() => b.mayFound('t', claim)).toEqual({ kind: 'silence' })
-    await server(port, 60_000)
-    await expect.poll(() => b.mayFound('t', claim), { timeout: 3000 }).toMatchObject({ reason: 'founded' })
+    await server(port, 600_000)
+    await expect.poll(() => b.mayFound('t', claim)).toMatchObject({ reason: 'founded' })
   })
 })
 

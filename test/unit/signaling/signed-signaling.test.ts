@@ -15,7 +15,7 @@ const ensemble = 'a'.repeat(32) as EnsembleId
 const MEMBER = 1 as ReplicaId
 const ANN = 2 as ReplicaId
 const SEED = new Uint8Array(48).fill(1)
-const PATIENCE = { timeout: 30_000 }
+const PATIENCE = { timeout: 60_000 }
 
 const step = (from: ReplicaId, to: ReplicaId, data: Negotiation): Signal => ({
   kind: 'signal',

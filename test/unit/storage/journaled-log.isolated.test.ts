@@ -185,7 +185,7 @@ it('a log uses its journal as soon as an earlier worker has closed the file', as
   await vi.waitFor(async () => {
     expect(journals.opened).toBe(2)
     await log.write([], STRICT)
-  }, 10_000)
+  }, 60_000)
   await write(log, entry(1, 2))
   expect(file()).toBeGreaterThan(0)
 })

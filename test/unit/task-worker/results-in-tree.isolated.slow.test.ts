@@ -114,9 +114,7 @@ test('results become files if a replicator does not answer', async () => {
   expect(await firstInFile()).toBeLessThan(150)
 })
 
-test('a worker that can ask no replicator keeps about 11 MB of batches, over all queues', {
-  tags: 'full',
-}, async () => {
+test('a worker that can ask no replicator keeps about 11 MB of batches, over all queues', async () => {
   serverLogs.clear()
   const { tab } = here
   // A page without a replica, such as a thin client, has files but does not know their browser.

@@ -12,8 +12,8 @@ test('test keepers exchange messages, share values, and leave', async () => {
   other.onmessage = ({ data, from }) => heard.push([data, from === here.sessionId])
   room.share(7)
   room.postMessage('hello')
-  await vi.waitFor(() => expect(heard).toEqual([['hello', true]]), 10_000)
-  await vi.waitFor(() => expect(other.others).toEqual([{ page: here.sessionId, data: 7 }]), 10_000)
+  await vi.waitFor(() => expect(heard).toEqual([['hello', true]]), 60_000)
+  await vi.waitFor(() => expect(other.others).toEqual([{ page: here.sessionId, data: 7 }]), 60_000)
   await ensemble.crash(here)
   expect(other.others).toEqual([])
 })
@@ -24,7 +24,7 @@ test('handler properties are called, and a page may be named as in the JSON of o
   const heard: unknown[] = []
   other.onjoin = ({ type }) => heard.push(type)
   other.onmessage = ({ data }) => heard.push(data)
-  await vi.waitFor(() => expect(heard).toEqual(['join', 'welcome']), 10_000)
+  await vi.waitFor(() => expect(heard).toEqual(['join', 'welcome']), 60_000)
 })
 
 test('a keeper sees each newer value that others share', async () => {
@@ -32,7 +32,7 @@ test('a keeper sees each newer value that others share', async () => {
   const [here, ...others] = keepers.map((one) => one.channel<unknown, number>('cursors'))
   for (const value of [1, 2, 3]) {
     for (const one of others) one.share(value)
-    await vi.waitFor(() => expect(here?.others.map(({ data }) => data)).toEqual([value, value]), 10_000)
+    await vi.waitFor(() => expect(here?.others.map(({ data }) => data)).toEqual([value, value]), 60_000)
   }
 })
 

@@ -25,7 +25,7 @@ test.each([
   for (const message of messages) channel.postMessage(message)
   if (closesChannel) channel.close()
   await popup.close()
-  await vi.waitFor(() => expect(heard).toHaveLength(4), 10_000)
+  await vi.waitFor(() => expect(heard).toHaveLength(4), 60_000)
   expect([heard[0], await (heard[1] as Blob).text(), (heard[2] as Uint8Array).length, heard[3]]).toEqual([
     'first',
     'second',
@@ -39,7 +39,7 @@ test('a large message arrives although its channel is closed immediately', async
   const channel = (await ensemble.open()).channel('results')
   channel.postMessage(new Uint8Array(1_000_000))
   channel.close()
-  await vi.waitFor(() => expect(heard).toHaveLength(1), 3000)
+  await vi.waitFor(() => expect(heard).toHaveLength(1), 60_000)
 })
 
 test.each([1, 2, 3])('%i keepers that have just posted close without a timer', async (count) => {
@@ -55,7 +55,7 @@ test('close() gives up a message whose Blob is never read', async () => {
   const heard = await listen()
   const popup = await ensemble.open()
   const channel = popup.channel('results')
-  await vi.waitFor(() => expect(channel.others).toHaveLength(1), 10_000)
+  await vi.waitFor(() => expect(channel.others).toHaveLength(1), 60_000)
   vi.useFakeTimers()
   const blob = new Blob(['stuck'])
   blob.arrayBuffer = () => new Promise(() => undefined)

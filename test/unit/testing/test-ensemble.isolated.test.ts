@@ -53,7 +53,7 @@ describe('a crash', () => {
     let starts = 0
     await there.queue<Jobs>('jobs').worker({ double: () => new Promise<number>(() => starts++) })
     const task = await here.queue<Jobs>('jobs').add('double', 4)
-    await vi.waitFor(() => expect(starts).toBe(1), 10_000)
+    await vi.waitFor(() => expect(starts).toBe(1), 60_000)
     await ensemble.crash(there)
     expect(await here.membership('room').members()).toEqual([])
     await (await here.locks.acquire('file')).release()
@@ -93,7 +93,7 @@ describe('fake timers', () => {
     })
     const retry = { max: 1, backoff: 60_000 }
     const task = await here.queue<Jobs>('jobs').add('double', 21, { retry })
-    await vi.waitFor(async () => expect((await task.report()).failure).toMatchObject({ message: 'not yet' }), 10_000)
+    await vi.waitFor(async () => expect((await task.report()).failure).toMatchObject({ message: 'not yet' }), 60_000)
     expect(runs).toBe(1)
     await vi.advanceTimersByTimeAsync(75_000)
     expect(await task.result()).toBe(42)

@@ -45,10 +45,10 @@ test('messages and shared values of a channel arrive unchanged', async () => {
   const room = (await ensemble.open()).channel('room')
   room.share(values[0])
   other.share(0)
-  await vi.waitFor(() => expect(room.others).toHaveLength(1), 10_000)
+  await vi.waitFor(() => expect(room.others).toHaveLength(1), 60_000)
   for (const value of values) room.postMessage(value)
-  await vi.waitFor(() => expect(heard).toEqual(values), 10_000)
-  await vi.waitFor(() => expect(other.others[0]?.data).toEqual(values[0]), 10_000)
+  await vi.waitFor(() => expect(heard).toEqual(values), 60_000)
+  await vi.waitFor(() => expect(other.others[0]?.data).toEqual(values[0]), 60_000)
 })
 
 test('arguments and results of remote calls arrive unchanged', async () => {

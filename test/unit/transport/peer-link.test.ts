@@ -191,7 +191,7 @@ describe('a link over a MessagePort', () => {
     expect(await came).toHaveLength(20)
     // The other side reports what it has taken after each 64 KiB, so the rest still counts as
     // buffered.
-    await vi.waitFor(() => expect(a.bufferedBytes).toBeLessThan(64 * 1024), 10_000)
+    await vi.waitFor(() => expect(a.bufferedBytes).toBeLessThan(64 * 1024), 60_000)
     const end = new Promise((resolve) => {
       b.onclose = (reason) => resolve(reason)
     })

@@ -6,7 +6,7 @@ import { testFigures } from '../../../fixtures/figures.ts'
 import { SCENES } from '../../../simulation/virtual-pool/scene-rows.ts'
 import { runScene } from '../../../simulation/virtual-pool/virtual-scene.ts'
 
-/** The time as a multiple of the limit. The first transfer and the last item weigh more by day. */
+/** The time as a multiple of the limit. With fewer items, the first and the last weigh more. */
 const RECORDED: Readonly<Record<string, { ci: number; nightly: number }>> = {
   equal2: { ci: 1.13, nightly: 1.04 },
   busy2: { ci: 1.28, nightly: 1.13 },
