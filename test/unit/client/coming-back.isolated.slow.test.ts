@@ -1,3 +1,4 @@
+// @module-tag full
 import { afterEach, describe, expect, test } from 'vitest'
 import { addWatch } from '../../../src/client/callback-watches.ts'
 import { Client, type ClientOptions } from '../../../src/client/client.ts'

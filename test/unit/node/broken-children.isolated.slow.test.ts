@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test, vi } from 'vitest'
 import { processes } from '../../../src/node/index.ts'
 import { device } from './node-devices.ts'

@@ -1,4 +1,5 @@
 // What `proxy`, `gateway` and `work` make of typed settings, and servers of garbled environments.
+// @module-tag full
 import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
 // The limit on the tree's size in Node members and gateways.
+// @module-tag full
 import { expect, onTestFinished, test } from 'vitest'
 import type { Keeper } from '../../../src/index.ts'
 import { Gateway } from '../../../src/node/index.ts'

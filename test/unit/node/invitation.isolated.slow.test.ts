@@ -1,4 +1,5 @@
 // An invitation must work even if its creator disappears as soon as the call has resolved.
+// @module-tag full
 import { cpSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { SignalServer } from '../../../src/node/index.ts'

@@ -1,4 +1,5 @@
 // Each setting in the forms that people type, at the command, `attachSignal` and the Worker.
+// @module-tag full
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
 // Node has some globals of a browser, and prints a warning when a program reads `localStorage`.
+// @module-tag full
 import { expect, test } from 'vitest'
 import { run } from '../../integration/package/run.ts'
 import { folder, group } from './node-devices.ts'

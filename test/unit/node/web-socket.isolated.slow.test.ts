@@ -1,4 +1,5 @@
 // Outgoing WebSockets, with a proxy and servers on this machine.
+// @module-tag full
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'

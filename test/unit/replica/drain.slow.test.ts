@@ -9,7 +9,7 @@ test.each<[string, DrainScene]>([
   ['three tabs have filled it', { ...OUTBOX, tabs: 3, quota: 20e6 }],
   ['the application has left 2.5 MB to one tab', { ...OUTBOX, tabs: 1, quota: 20e6, leftByApplication: 2.5e6 }],
   ['it has left 2.5 MB to three tabs', { ...OUTBOX, tabs: 3, quota: 20e6, leftByApplication: 2.5e6 }],
-])('a queue drains without discarding a task after %s', async (_, scene) => {
+])('a queue drains without discarding a task after %s', { tags: 'full' }, async (_, scene) => {
   expect(await new DrainRun(1, scene).live()).toMatchObject({ failure: null, marks: { 'space-drained': 1 } })
 })
 

@@ -1,3 +1,4 @@
+// @module-tag full
 import { expect, test } from 'vitest'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { LIMITS } from '../../../src/base/limits.ts'

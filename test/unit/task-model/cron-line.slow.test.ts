@@ -1,3 +1,4 @@
+// @module-tag full
 import { describe, expect, test } from 'vitest'
 import { cronAfter, cronBefore } from '../../../src/task-model/records/cron-line.ts'
 

@@ -1,4 +1,5 @@
 // Code or a model that does not load is the device's problem.
+// @module-tag full
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { sleep } from '../../../src/recipes/deadline.ts'
 import { TEMP_FOLDER_FULL } from '../../../src/task-model/records/failure.ts'

@@ -1,4 +1,5 @@
 // Cells, channels and remote calls carry a value unchanged, or refuse it.
+// @module-tag full
 import { afterEach, expect, test, vi } from 'vitest'
 import { jsonOf, toJson } from '../../../src/recipes/json.ts'
 import { TestEnsemble } from '../../../src/testing/index.ts'

@@ -1,4 +1,5 @@
 // What replacing a runner after each error costs with an engine that leaks, and with a sound one.
+// @module-tag full
 import { expect, test } from 'vitest'
 import { Tabs } from '../../recipes/tabs.ts'
 import { ExecutorTabs, numbers } from '../../tasks/executor-tabs.ts'
