@@ -17,8 +17,9 @@ const command = tier === 'test' ? 'npm test' : `npm run test:${tier}`
 async function runAll(stages: readonly Stage[], run: typeof runStage = runStage): Promise<number> {
   const start = performance.now()
   console.log(`${command}: ${stages.length} stages, with their logs in out/`)
-  // A single stage builds what it needs, and of the tier `test` only one needs a build.
-  if (tier !== 'test' && stages.filter(({ lane }) => lane !== 'background').length > 1) {
+  // A single stage builds what it needs. The simulator needs no build, and in `npm test` only one
+  // stage does.
+  if (tier !== 'test' && stages.filter((stage) => !stage.command.includes('sim')).length > 1) {
     const built = await runStage({
       name: 'build',
       tier,

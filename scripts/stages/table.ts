@@ -45,6 +45,8 @@ const seeds = (profile: string, range: string): Work => sim('--profile', profile
 const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
 const space = (...args: string[]): Work => npm('test:nemesis', '--workload', 'space', ...args)
 const within = (budget: number, work: Work): Work => ({ ...work, budget })
+/** The gate uses no background lane, in which it would hardly advance on a busy machine. */
+const fewSeeds = (profile: string, range: string): Work => npm('sim', '--profile', profile, '--seeds', range)
 const fresh = (work: Work): Work => ({ ...work, hasFreshSeed: true })
 const onAllCores = (work: Work): Work => ({ ...work, lane: 'all-cores' })
 const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
@@ -106,36 +108,36 @@ const TEST: Readonly<Record<string, Work>> = {
   unit: within(90, onAllCores(vitest('--project', 'quick'))),
   // Loading the other files, to look for the tag, would double the stage's time.
   smoke: within(20, browser('--grep', '@smoke', 'test/browser/readme.spec.ts', 'test/browser/recipes.spec.ts')),
-  'sim-quick-zab': within(8, seeds('zab', '1-3')),
-  'sim-quick-walk': within(4, seeds('walk', '1-200')),
+  'sim-quick-zab': within(8, fewSeeds('zab', '1-3')),
+  'sim-quick-walk': within(4, fewSeeds('walk', '1-200')),
 }
 
 const CI: Readonly<Record<string, Work>> = {
   types: within(25, onAllCores(npx('tsc', '-b'))),
   lint: within(40, onAllCores(npx('biome', 'ci', '.'))),
   'unit-isolated': within(110, onAllCores(vitest('--project', 'quick-isolated'))),
-  'unit-slow': within(500, onAllCores(vitest('--project', 'slow*', '--tagsFilter', '!full'))),
+  'unit-slow': within(550, onAllCores(vitest('--project', 'slow*', '--tagsFilter', '!full'))),
   browser: within(250, browser('--grep', '@gate')),
   package: within(90, npm('test:package')),
   'stored-servers': within(40, servers('released')),
-  weigh: within(20, npm('weigh')),
-  knip: within(15, { ...npx('knip'), lane: 'background' }),
-  'sim-witness': within(6, seeds('witness', '1-4')),
-  'sim-journal': within(4, seeds('journal', '1-4')),
-  'sim-tree': within(5, seeds('tree', '1-2')),
-  'sim-hostile': within(3, seeds('hostile', '1-1')),
-  'sim-tasks': within(8, seeds('tasks', '1-1')),
-  'sim-pool': within(4, seeds('pool', '1-2')),
-  'sim-files': within(6, seeds('files', '1-1')),
-  'sim-jobs': within(8, seeds('jobs', '1-1')),
-  'sim-devices': within(8, seeds('devices', '1-2')),
-  'sim-space': within(20, seeds('space', '17-17')),
-  'sim-holds': within(6, seeds('holds', '1-3')),
-  'sim-takeover': within(10, seeds('takeover', '1-30')),
-  'sim-restored': within(4, seeds('restored', '1-3')),
-  'sim-visits': within(4, seeds('visits', '1-3')),
-  'sim-secret': within(5, seeds('secret', '1-3')),
-  'sim-pauses': within(5, seeds('pauses', '1-2')),
+  weigh: within(25, npm('weigh')),
+  knip: within(15, npx('knip')),
+  'sim-witness': within(6, fewSeeds('witness', '1-4')),
+  'sim-journal': within(4, fewSeeds('journal', '1-4')),
+  'sim-tree': within(5, fewSeeds('tree', '1-2')),
+  'sim-hostile': within(3, fewSeeds('hostile', '1-1')),
+  'sim-tasks': within(8, fewSeeds('tasks', '1-1')),
+  'sim-pool': within(4, fewSeeds('pool', '1-2')),
+  'sim-files': within(6, fewSeeds('files', '1-1')),
+  'sim-jobs': within(8, fewSeeds('jobs', '1-1')),
+  'sim-devices': within(8, fewSeeds('devices', '1-2')),
+  'sim-space': within(20, fewSeeds('space', '17-17')),
+  'sim-holds': within(6, fewSeeds('holds', '1-3')),
+  'sim-takeover': within(10, fewSeeds('takeover', '1-30')),
+  'sim-restored': within(4, fewSeeds('restored', '1-3')),
+  'sim-visits': within(4, fewSeeds('visits', '1-3')),
+  'sim-secret': within(5, fewSeeds('secret', '1-3')),
+  'sim-pauses': within(5, fewSeeds('pauses', '1-2')),
 }
 
 const FULL: Readonly<Record<string, Work>> = {

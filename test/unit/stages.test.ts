@@ -16,8 +16,9 @@ test('the gate runs every stage of npm test, and every profile of the simulator'
   expect(new Set(valuesOf('--profile', selectStages('ci', [])))).toEqual(new Set(HARNESSES))
 })
 
-test('each stage of the gate has a budget, and none may bound elapsed time or use a new seed', () => {
-  const isUnfit = ({ budget, lane, hasFreshSeed }: Stage) => budget === undefined || lane === 'alone' || hasFreshSeed
+test('each stage of the gate has a budget, and none bounds elapsed time, waits for idle cores or uses a new seed', () => {
+  const isUnfit = ({ budget, lane, hasFreshSeed }: Stage) =>
+    budget === undefined || lane === 'alone' || lane === 'background' || hasFreshSeed
   expect(selectStages('ci', []).filter(isUnfit)).toEqual([])
 })
 
